@@ -1,6 +1,6 @@
 # The whole deployment on one machine: HAProxy in front, three nodes with replicas of all shards, and the router that tells
 # HAProxy where shards and leaders are.
-#   docker compose up -d        (docker-compose up -d does as well; where no image registry is reachable: make images first)
+#   docker compose up -d        (docker-compose up -d works too; if no image registry is reachable, run "make images" first)
 #   curl -X PUT -d Ada 127.0.0.1:8080/v1/kv/user:a
 # --profile grow adds three nodes. Replicas move to them, and HAProxy uses them without a reload.
 # --profile observe adds Prometheus (KVORUM_PROMETHEUS_PORT 9090) and Grafana (KVORUM_GRAFANA_PORT 3000).
@@ -24,15 +24,16 @@ x-hardened: &hardened
 x-kvorum: &kvorum
   <<: *hardened
   image: "${KVORUM_IMAGE:-kvorum/kvorum:local}"
-  # No registry has it. Without this line docker compose v2 asks one before n1's service builds it. Not "build" there, which
-  # would build at every `up` and start all nodes anew after each change of the sources: `up -d --build` says so.
+  # The image is in no registry. Without this line, docker compose v2 tries to pull it before the service n1 builds it.
+  # The value "build" would rebuild at every `up`, and restart all nodes after each change of the sources. To rebuild,
+  # run `up -d --build`.
   pull_policy: never
   user: "65532:65532"
   pids_limit: 512
 
 x-node: &node
   <<: *kvorum
-  # The same line for every node, first or later. A node's name is its hostname.
+  # The command is the same for founding nodes and for nodes that join later. A node's name is its hostname.
   command: [serve, --join, "n1:7080,n2:7080,n3:7080"]
   environment:
     KVORUM_DATA: /data
@@ -42,27 +43,30 @@ x-node: &node
     KVORUM_CREATE_SECRET: "true"
     # Everybody who reaches the published port may read and write keys. To administer the cluster, a token is needed.
     KVORUM_ANONYMOUS: &anonymous "${KVORUM_ANONYMOUS:-write}"
-    # Between HAProxy and the nodes, on the network of these containers. Metrics: for Prometheus; HAProxy does not pass them on.
+    # HAProxy and the nodes use plain HTTP on the containers' private network. Metrics are public so that Prometheus can
+    # read them; HAProxy does not forward requests for them.
     KVORUM_PLAIN_HTTP: "true"
     KVORUM_PUBLIC: all
-    # For a new cluster. With hash, keys that end alike are spread from the start.
+    # Applies only to a new cluster. With "hash", keys that have the same last byte are spread over the shards from the start.
     KVORUM_SLOT_FUNCTION: "${KVORUM_SLOT_FUNCTION:-last-byte}"
     KVORUM_LISTEN: "0.0.0.0:8080"
     KVORUM_PEER_LISTEN: "0.0.0.0:7080"
-    # HAProxy passes on the name that a client asked for. A web page can make a name of its own point to the published port: so
-    # only addresses and names without a dot are answered, and those given here: KVORUM_ALLOWED_HOSTS=kv.example.org
+    # Protects against DNS rebinding, where a web page points its own host name at the published port. HAProxy forwards
+    # the Host header, and nodes accept only IP addresses, names without a dot, and the names that are listed here, as in
+    # KVORUM_ALLOWED_HOSTS=kv.example.org.
     KVORUM_ALLOWED_HOSTS: "${KVORUM_ALLOWED_HOSTS:-localhost}"
-  # The name "nodes" stands for all nodes: HAProxy uses them before the router has told it more.
+  # The name "nodes" resolves to all nodes. HAProxy uses it until the router has filled in the backends.
   networks: {cluster: {aliases: [nodes]}}
-  # Only the order of starting: n1's service builds the image that all use.
+  # This only sets the start order, because the service n1 builds the image that all nodes use.
   depends_on: [n1]
-  # A node divides this by itself: over a quarter of it for rows (puts beyond it get 507, deletes and reads go on), the rest
-  # for requests, log and collector. No limit of CPUs: a number above the machine's own is refused.
+  # A node divides this memory automatically. Over a quarter is for data; when that is full, puts get 507, while deletes
+  # and reads still work. The rest is for requests, the log and the garbage collector. There is no CPU limit, because
+  # Docker refuses a limit above the machine's number of CPUs.
   mem_limit: 1536m
   # A node takes 10 s at most to hand over its leadership and finish its requests.
   stop_grace_period: 15s
-  # Every 30 s only: each check starts a process, which costs 50 ms of CPU, and nobody decides by it who serves: HAProxy has
-  # its own, cheap checks.
+  # Check only every 30 s, because each check starts a process, which costs 50 ms of CPU. Routing does not depend on this
+  # check: HAProxy has its own, cheaper checks.
   healthcheck: &healthcheck
     test: ["CMD", "/kvorum", "health", "http://127.0.0.1:8080/v1/health/ready"]
     interval: 30s
@@ -78,8 +82,8 @@ services:
     environment:
       KVORUM_LB_API: "0.0.0.0:8080"
       KVORUM_LB_OPS: "0.0.0.0:8404"
-      # `down` would wait 20 s for one idle client. Requests under way are mostly done within this; one that still waits for
-      # an election then ends without a reply: outcome unknown.
+      # With the default, `down` would wait 20 s for a single idle client. Most requests in flight finish within 3 s. A
+      # request that is still waiting for an election then ends without a reply, so its outcome is unknown.
       KVORUM_LB_HARD_STOP: 3s
     ports:
       - "127.0.0.1:${KVORUM_PORT:-8080}:8080"
@@ -110,7 +114,7 @@ services:
       KVORUM_ANONYMOUS: *anonymous
       KVORUM_PLAIN_HTTP: "true"
       KVORUM_PUBLIC: all
-    group_add: ["65532"] # who may read the secret
+    group_add: ["65532"] # the group that may read the secret
     volumes: ["haproxy:/var/lib/haproxy", "secret:/secret:ro"]
     mem_limit: 512m
     stop_grace_period: 15s
@@ -129,7 +133,8 @@ services:
   n2: {<<: *node, hostname: n2, volumes: ["n2:/data", "secret:/secret"]}
   n3: {<<: *node, hostname: n3, volumes: ["n3:/data", "secret:/secret"]}
 
-  # Creates the cluster, and ends. At each later `up` it finds the cluster and changes nothing, also if a node has lost its volume.
+  # Creates the cluster and exits. At each later `up` it finds the existing cluster and changes nothing, even if a node
+  # has lost its volume.
   init:
     <<: *confined
     image: "${KVORUM_IMAGE:-kvorum/kvorum:local}"

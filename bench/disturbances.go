@@ -21,7 +21,7 @@ func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Rou
 		if err != nil {
 			return err
 		}
-		// Writers that fail do not saturate anything.
+		// Report the errors of the writers, because writers that fail do not saturate the cluster.
 		for kind, count := range writes.Errors {
 			round.Errors["writers: "+kind] = count
 		}
@@ -31,20 +31,22 @@ func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Rou
 		round.Values[report.WriterRate] = float64(writes.Operations) / writes.Elapsed.Seconds()
 		return nil
 	})
-	// Most of the work was for the puts.
+	// Drop the costs per operation, because most of the work was for the writers' puts and not for
+	// the measured gets.
 	delete(round.Values, report.Written)
 	delete(round.Values, report.ServerCPU)
 	delete(round.Values, report.GeneratorCPU)
 	return round, err
 }
 
-// snapshotIsWritten measures for exactly as long as that takes, so that calm time does not lower
-// the p99.
+// snapshotIsWritten measures for exactly as long as writing a snapshot takes, so that time without
+// a snapshot does not lower the p99.
 func snapshotIsWritten(ctx context.Context, r *runner, t timing) (report.Round, error) {
 	return r.measureDuring(ctx, t.warmUp, func() error { return r.cluster.Snapshot(ctx) })
 }
 
-// snapshotHalfway makes sure that a round has a snapshot of each shard, beside those that are due.
+// snapshotHalfway requests a snapshot of each shard halfway through the round, so that the round
+// includes at least one. The cluster also takes its usual automatic snapshots.
 func snapshotHalfway(ctx context.Context, r *runner, t timing) (report.Round, error) {
 	return r.measureDuring(ctx, t.warmUp, func() error {
 		end := time.Now().Add(t.window)
@@ -52,7 +54,8 @@ func snapshotHalfway(ctx context.Context, r *runner, t timing) (report.Round, er
 	})
 }
 
-// followerCatchesUp lets a follower miss puts, and measures from its start until it has them.
+// followerCatchesUp kills a follower so that it misses puts. It then measures from the restart of
+// the follower until the follower has caught up.
 func followerCatchesUp(ctx context.Context, r *runner, t timing) (report.Round, error) {
 	follower := r.follower()
 	follower.Kill()

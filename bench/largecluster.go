@@ -13,11 +13,13 @@ import (
 
 const (
 	largeCluster = "large-cluster"
-	// idleWindow has two of the longest periods of a node's background work.
+	// idleWindow is how long idle nodes are measured. It is twice the longest period of a node's
+	// background work.
 	idleWindow = 40 * time.Second
 )
 
-// largeClusterScenario compares idle nodes with six replicas each, among 3 nodes and among 30.
+// largeClusterScenario compares the CPU time of idle nodes in a cluster of 3 nodes and in a cluster
+// of 30. In both clusters each node has six replicas.
 func (o *options) largeClusterScenario() scenario {
 	var sides []side
 	for _, nodes := range []int{3, 30} {
@@ -33,7 +35,7 @@ func measureIdleNodes(ctx context.Context, t trial) (values, error) {
 	if err = errors.Join(err, load.Sleep(ctx, 5*settleTime)); err != nil {
 		return nil, err
 	}
-	var manager float64 // the node that leads shard 0, which owns slot 0
+	var manager float64 // CPU time of the node that leads shard 0; that shard owns slot 0, so the node is Addresses[0]
 	var others []float64
 	err = t.profiled(func() error {
 		var before []time.Duration

@@ -1,5 +1,5 @@
-// Command bench measures kvorum beside etcd, Redis and a bare server. Run it in the root of the
-// repository. README.md says what is measured, and how.
+// Command bench compares the performance of kvorum with etcd, Redis and a minimal HTTP server. Run
+// it in the root of the repository. README.md says what is measured, and how.
 package main
 
 import (
@@ -17,8 +17,8 @@ import (
 )
 
 func main() {
-	// The generator shares the CPUs with the servers, so it spends memory to save time. This
-	// helps the clients that allocate most, those of etcd.
+	// The load generator shares the CPUs with the servers, so collect garbage less often to save
+	// CPU time. This mainly helps etcd's clients, which allocate the most.
 	debug.SetGCPercent(800)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	o, err := parseOptions(os.Args[1:])

@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/bench/report"
 )
 
-// settleTime passes before memory is read, so that followers have applied all.
+// settleTime is how long to wait before memory is measured, so that followers have applied all
+// entries.
 const settleTime = 2 * time.Second
 
 type values = map[report.Metric]float64
@@ -27,7 +28,8 @@ type trial struct {
 	profiled func(func() error) error
 }
 
-// oneByOne makes a scenario that measures each side once.
+// oneByOne returns a measure function for a scenario. The function measures each side once, on a
+// new cluster, one side after another.
 func oneByOne(measure func(context.Context, trial) (values, error)) func(context.Context, *options, scenario) ([]report.Series, error) {
 	return func(ctx context.Context, o *options, s scenario) (series []report.Series, err error) {
 		for _, d := range s.sides {
@@ -76,7 +78,8 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 	if err := t.cluster.StartNodes(ctx); err != nil {
 		return nil, err
 	}
-	// Not at the leaders: finding them includes the wait until they are spread over the nodes.
+	// Send requests to any node, because finding the leaders includes waiting until they are spread
+	// evenly over the nodes, which must not count as restart time.
 	pool, err := t.cluster.Direct(t.cluster.AnyOf(t.cluster.Nodes...), 1)
 	if err != nil {
 		return nil, err
@@ -94,8 +97,9 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 	return v, err
 }
 
-// measureIdle spreads the connections over all nodes, as one node takes only half as many as it may
-// open files. Each connection carries one get before it is idle.
+// measureIdle measures the memory that an idle connection uses. It spreads the connections over all
+// nodes, because a node accepts only half as many connections as its limit of open files. Each
+// connection carries one get before it becomes idle.
 func measureIdle(ctx context.Context, t trial) (values, error) {
 	if _, err := fill(ctx, t.cluster, t.data); err != nil {
 		return nil, err
@@ -125,7 +129,8 @@ func measureIdle(ctx context.Context, t trial) (values, error) {
 	})
 }
 
-// checkStillConnected finds servers that save memory by closing connections.
+// checkStillConnected returns an error if the servers have closed some of the idle connections,
+// which would make their memory use look too low.
 func (t trial) checkStillConnected() error {
 	open := 0
 	for _, n := range t.cluster.Nodes {

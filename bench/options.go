@@ -79,7 +79,7 @@ func (o *options) validate() error {
 	return nil
 }
 
-// selectScenarios returns those that were asked for, each with the sides that were asked for.
+// selectScenarios returns the scenarios that the flags select, each with only the selected sides.
 func (o *options) selectScenarios() (selected []scenario, err error) {
 	only, err := regexp.Compile(o.only)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
-// preparePrograms builds the programs that the scenarios need and no flag names. It finds what is
-// missing before the first scenario takes time.
+// preparePrograms builds the programs that the scenarios need, unless a flag provides them. It also
+// checks the other requirements, so that anything missing is reported before the first scenario
+// runs.
 func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (err error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(o.work, &disk); err != nil || disk.Type == unix.TMPFS_MAGIC {
@@ -36,7 +37,8 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 		return fmt.Errorf("install the package haproxy, or name its program in the variable HAPROXY: %w", err)
 	}
 	if o.kvorum == "" && (needed["kvorum"] || needed["secure"]) {
-		// In its own module, so that it has its own versions of the libraries that etcd uses too.
+		// Build kvorum in the root module. In the bench module, etcd could change the versions of
+		// libraries that both use.
 		if o.profile {
 			o.kvorum, err = build(ctx, ".", "kvorum-profiled", "-overlay", "bench/testdata/overlay.json", "./cmd/kvorum")
 		} else {

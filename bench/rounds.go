@@ -14,11 +14,11 @@ import (
 	"github.com/kvorum/kvorum/bench/report"
 )
 
-// timing is that of the rounds of a scenario.
+// timing describes the number and the length of a scenario's rounds.
 type timing struct {
 	rounds         int
 	warmUp, window time.Duration
-	reconnect      bool // connections last for one round, so that those of two sides do not add up
+	reconnect      bool // close the connections after each round, so that only one side has connections open at a time
 }
 
 func inShortRounds(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
@@ -35,13 +35,14 @@ func inRoundsOfSlowNodes(ctx context.Context, o *options, s scenario) ([]report.
 	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 1) / 2, warmUp: o.duration / 2, window: 2 * o.duration})
 }
 
-// inRoundsWithRetries lets each client that was refused at first come back before it measures.
-// kvorum may ask a client to wait for 8 s.
+// inRoundsWithRetries uses a long warm-up, so that every client that was refused at first has
+// retried before the measurement begins. kvorum may ask a client to wait for 8 s.
 func inRoundsWithRetries(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
 	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 12 * o.duration, window: 8 * o.duration, reconnect: true})
 }
 
-// forOneMinute includes the work that a system can put off during a short round.
+// forOneMinute measures a single long round, which includes the work that a system can postpone
+// during a short round.
 func forOneMinute(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
 	return o.inTurn(ctx, s, timing{rounds: 1, warmUp: o.duration, window: time.Minute, reconnect: true})
 }
@@ -63,7 +64,7 @@ func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Se
 			progress("  %d/%d %-20s %s", number, t.rounds, r.name(), round)
 			r.rounds = append(r.rounds, round)
 		}
-		slices.Reverse(order) // no side always follows the same other one
+		slices.Reverse(order) // so that a side does not always run after the same other side
 	}
 	var series []report.Series
 	t.window = 7 * o.duration
@@ -73,7 +74,8 @@ func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Se
 		}
 		series = append(series, report.Series{Scenario: s.name, Side: r.name(), Rounds: r.rounds})
 		if o.profiles(r.side) {
-			// In a round that does not count, as the profiler takes time too.
+			// Profile an extra round that is not reported, because the profiler slows the servers
+			// down.
 			if err := o.saveProfiles(ctx, s, r.side, r.cluster, func() error { _, err := r.round(ctx, t); return err }); err != nil {
 				return nil, err
 			}

@@ -20,10 +20,10 @@ type runner struct {
 	side
 	cluster  *cluster.Cluster
 	data     *load.Data
-	leaders  []string // when the pool was opened
+	leaders  []string // addresses of the leaders when the pool was opened
 	pool     *driver.Pool
 	connects bool          // the pool is new in this round
-	stall    time.Duration // the slowest request that loaded keys, if this side did that
+	stall    time.Duration // duration of the slowest request while loading the keys, if this side loaded them
 	rounds   []report.Round
 }
 
@@ -32,7 +32,7 @@ func (r *runner) round(ctx context.Context, t timing) (report.Round, error) {
 	if err != nil {
 		return report.Round{}, err
 	}
-	t.reconnect = t.reconnect || r.entry == haproxy // it closes connections that are idle between rounds
+	t.reconnect = t.reconnect || r.entry == haproxy // HAProxy closes connections that are idle between rounds
 	if r.pool == nil || !slices.Equal(r.leaders, target.Addresses) {
 		if err := r.connect(ctx, target); err != nil {
 			return report.Round{}, err

@@ -17,14 +17,15 @@ const (
 	smallValueBytes = 100 // where there are many keys
 )
 
-// scenario compares its sides. The package report knows both by their names.
+// scenario is one comparison of several sides, such as kvorum and etcd under the same load. Package
+// report refers to scenarios and sides by their names.
 type scenario struct {
 	name    string
 	measure func(context.Context, *options, scenario) ([]report.Series, error)
 	sides   []side
 }
 
-// setup describes a cluster. Sides of a scenario with the same setup share one.
+// setup describes a cluster. Sides of a scenario that have the same setup share a cluster.
 type setup struct {
 	system              string
 	keys, valueBytes    int
@@ -36,13 +37,13 @@ type setup struct {
 type entry int
 
 const (
-	leader   entry = iota // that of each key
+	leader   entry = iota // each request goes to the leader of its key's shard
 	anyNode               // the clients are spread over the nodes
 	follower              // one node that leads no shard
 	haproxy
 )
 
-// side is one load on one system.
+// side is one contestant in a scenario: a particular load on a particular system.
 type side struct {
 	setup
 	variant   string // tells apart the sides of one system
@@ -51,8 +52,9 @@ type side struct {
 	pause     time.Duration // see load.Plan
 	library   bool          // all clients share the system's Go client
 	entry     entry
-	maxStale  time.Duration // of gets; 0: they are linearizable
-	// evenShards gives each shard the same load. At the leaders, each client stays with one shard.
+	maxStale  time.Duration // max_stale of gets; 0 means linearizable gets
+	// evenShards gives each shard the same load. If requests go to the leaders, each client uses
+	// only one shard.
 	evenShards bool
 	beside     disturbance
 }
@@ -64,7 +66,8 @@ func (d side) as(variant string) side {
 	return d
 }
 
-// on returns this side for each system. The baseline does all that kvorum does.
+// on returns a copy of this side for each of the systems. "kvorum" also adds "baseline", so that
+// the baseline runs every load that kvorum runs.
 func (d side) on(systems ...string) (sides []side) {
 	for _, system := range systems {
 		if system == "kvorum" {
@@ -81,7 +84,8 @@ func (o *options) side(operation load.Operation, clients int) side {
 		operation: operation, clients: clients}
 }
 
-// againstEtcd returns this side for kvorum's default settings, etcd, one shard, and other systems.
+// againstEtcd returns copies of this side for kvorum with its default settings, etcd, kvorum with
+// one shard, and the other given systems.
 func (d side) againstEtcd(others ...string) []side {
 	return slices.Concat(d.withDefaults().on("kvorum"), d.on("etcd", "kvorum"), d.on(others...))
 }
@@ -155,8 +159,9 @@ func (o *options) regionScenario() scenario {
 		bounded.as("bounded-follower").on("kvorum"))}
 }
 
-// nodeScenario gives each node a small machine of its own, so that one host shows what more machines
-// bring.
+// nodeScenario compares 3 nodes with 9. It limits each node to a fraction of a CPU, as if the node
+// had a small machine of its own, so that a single host can show how kvorum scales with more
+// machines.
 func (o *options) nodeScenario() scenario {
 	var sides []side
 	for _, row := range []struct {
@@ -185,8 +190,10 @@ func (o *options) manyShardsScenario() scenario {
 		one.at(anyNode).as("forwarded").on("kvorum"), many.at(anyNode).as("12-shards-forwarded").on("kvorum"))}
 }
 
-// overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all
-// nodes, as behind a load balancer: with 20,000 open files one node takes less than 10,000.
+// overloadScenario compares the throughput with very many clients to the peak throughput, which it
+// looks for with a twelfth and a third of the clients. The clients are spread over all nodes, as
+// behind a load balancer, because with a limit of 20,000 open files a single node accepts fewer
+// than 10,000 connections.
 func (o *options) overloadScenario() scenario {
 	var sides []side
 	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {
@@ -196,7 +203,8 @@ func (o *options) overloadScenario() scenario {
 	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd"))}
 }
 
-// refusalScenario is overloadScenario with nodes that take half of the clients at a time.
+// refusalScenario is like overloadScenario, but limits the concurrent requests of the nodes so that
+// together they accept only half of the clients at a time.
 func (o *options) refusalScenario() scenario {
 	many := o.side(load.Put, o.sizes.ManyClients).at(anyNode)
 	many.maxRequests = o.sizes.ManyClients / 6

@@ -17,30 +17,35 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// request is one operation that can be sent any number of times.
+// request describes one operation. The client may send the same request several times; each time is
+// one attempt.
 type request struct {
-	operation, key string // for errors; key also for routing
+	operation, key string // both appear in error messages; key also selects the shard
 	method         string
-	path, query    string // escaped
+	path, query    string // already percent-encoded
 	header         [][2]string
 	body           []byte
-	write          bool // may have an effect
-	receipted      bool // a reply without an outcome is not from kvorum: operations on keys
+	write          bool // the operation may change data
+	receipted      bool // an operation on one key: a reply without an outcome header did not come from kvorum
 	idempotencyKey string
-	// may be sent again even if an earlier attempt took effect
+	// repeatable means that the request may be sent again even if an earlier attempt took effect.
 	repeatable bool
-	needsBody  bool // a write whose reply has more to tell than its headers
-	longReply  bool // once the reply has begun, only Config.AttemptTimeout ends it
-	localView  bool // a node that is cut off answers it without an error, with what it knows
-	// nil: the body is read whole into reply.body
+	needsBody  bool // a write whose result is in the body of the reply, such as the sum of an increment
+	longReply  bool // a long stream: once the reply has begun, failover does not cancel it, but Config.AttemptTimeout still applies
+	localView  bool // a partitioned node would answer this request with outdated data instead of an error
+	// consume reads the body of a successful reply. If it is nil, the whole body is read into
+	// reply.body.
 	consume func(*http.Response, *watchdog.Watchdog) error
-	// nil, or reports whether a reply that consume has accepted had a failure in its body
+	// failedInBody, if not nil, reports whether the body of a reply that consume has accepted
+	// contained a failure.
 	failedInBody func() bool
-	// nil, or called after each attempt that may have taken effect
+	// unknown, if not nil, is called after each failed attempt that may have taken effect.
 	unknown func()
-	// nil, or called when there is a connection, before the body is read
+	// connected, if not nil, is called when the attempt has a connection, before the request body
+	// is sent.
 	connected func()
-	// the same operation as a line of a batch; without Op it must go alone
+	// line is the same operation as a line of a batch. If line.Op is empty, the operation cannot be
+	// batched.
 	line wire.BatchOperation
 }
 
@@ -48,9 +53,9 @@ type reply struct {
 	status  int
 	body    []byte
 	receipt wire.Receipt
-	cut     error // of a write that is done: why its body did not arrive
+	cut     error // the error of reading the body, if the headers have already confirmed that a write was applied
 
-	// of operations on a key
+	// The remaining fields are set only for operations on one key.
 	revision  uint64
 	expiresIn time.Duration
 	expiresAt time.Time
@@ -58,11 +63,11 @@ type reply struct {
 }
 
 const (
-	maxBody    = 1 << 30   // far above any value; a server that sends more is broken
-	maxProblem = 256 << 10 // bytes
+	maxBody    = 1 << 30   // far larger than any value; a server that sends more is broken
+	maxProblem = 256 << 10 // the maximum number of bytes that are read from the body of an error reply
 )
 
-var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome + ": no kvorum node, or a proxy that drops headers")
+var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome + " header: the endpoint is not a kvorum node, or a proxy drops headers")
 
 // sender makes single HTTP requests, and keeps what their replies say about the cluster.
 type sender struct {
@@ -72,7 +77,8 @@ type sender struct {
 	probes    *prober
 }
 
-// attempt sends r once. Its error tells the outcome of this attempt only, not of earlier ones.
+// attempt sends r once. The returned error describes the outcome of this attempt only, not of
+// earlier attempts.
 func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*reply, *Error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -108,8 +114,9 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	} else {
 		result.body, err = readBody(response, silence)
 	}
-	// A write on a key is done once its header says applied, whatever becomes of the body. If the
-	// body is needed and the write can be repeated, another attempt gets it.
+	// A write to a key has succeeded as soon as the outcome header says "applied", even if the body
+	// cannot be read. The exception is a repeatable write that needs the body: it fails here so
+	// that another attempt can fetch the body.
 	if r.write && r.receipted && !(r.needsBody && r.repeatable) {
 		result.cut, err = err, nil
 	}
@@ -129,19 +136,21 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 		h.Set(line[0], line[1])
 	}
 	if r.idempotencyKey != "" {
-		// Spelled in lower case on purpose: under its canonical name http.Transport takes the
-		// request for replayable and may send it twice by itself, so that an attempt of unknown
-		// outcome would be hidden behind the second's reply.
+		// The header name is in lower case on purpose. If http.Transport sees the canonical name,
+		// it considers the request replayable and may resend it automatically. The second reply
+		// would then hide the fact that the first attempt had an unknown outcome.
 		h[strings.ToLower(wire.HeaderIdempotencyKey)] = []string{wire.FormatIdempotencyKey(r.idempotencyKey)}
 	}
 	if r.query == wire.AutoBatchQuery && !r.write {
-		// Not sent. It lets http.Transport replace a kept connection that has died, as for a GET.
+		// A header with a nil value is not sent, but it marks the request as replayable. So
+		// http.Transport retries this read-only batch if a reused connection turns out to be dead,
+		// as it does for a GET.
 		h[wire.HeaderIdempotencyKey] = nil
 	}
 	request := &http.Request{Method: r.method, URL: target(endpoint, r.path, r.query), Host: endpoint.Host, Header: h, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	if len(r.body) > 0 {
-		// GetBody allows the one replay that is harmless: on a kept connection that died before a
-		// byte was written.
+		// With GetBody, http.Transport can resend the request in the one case where that is
+		// harmless: a reused connection died before any byte was written.
 		request.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(r.body)), nil }
 		request.Body, _ = request.GetBody()
 		request.ContentLength = int64(len(r.body))
@@ -151,12 +160,12 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 	return request.WithContext(ctx)
 }
 
-// noReply is the error of an attempt without a complete reply. Only a missing connection proves
-// that a write did not happen.
+// noReply returns the error for an attempt that got no complete reply. A write counts as not
+// applied only if no connection was established; otherwise its outcome is unknown.
 func (r *request) noReply(err error, endpoint *url.URL, connected bool) *Error {
 	var noTLS tls.RecordHeaderError
 	if errors.As(err, &noTLS) && string(noTLS.RecordHeader[:]) == "HTTP/" {
-		err = http.ErrSchemeMismatch // as http.Client has it
+		err = http.ErrSchemeMismatch // the error that http.Client returns in this case
 	}
 	e := &Error{Operation: r.operation, Key: r.key, Outcome: wire.NotApplied, endpoint: endpoint.Host, notConnected: !connected, Err: err}
 	switch {
@@ -170,7 +179,8 @@ func (r *request) noReply(err error, endpoint *url.URL, connected bool) *Error {
 	return e
 }
 
-// checkOutcome refuses a reply 2xx without outcome applied, if such operations must have one.
+// checkOutcome returns an error for a 2xx reply whose outcome header is not "applied". Only
+// operations that are not on a single key may lack the header.
 func (r *request) checkOutcome(response *http.Response, endpoint *url.URL) *Error {
 	outcome := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
 	if outcome == wire.Applied || (outcome == "" && !r.receipted) {
@@ -179,7 +189,7 @@ func (r *request) checkOutcome(response *http.Response, endpoint *url.URL) *Erro
 	e := r.noReply(errNotKvorum, endpoint, true)
 	e.Status = response.StatusCode
 	if outcome.Valid() {
-		e.Err = fmt.Errorf("the reply says %d and yet %s", response.StatusCode, outcome)
+		e.Err = fmt.Errorf("the reply has status %d, which contradicts its outcome %s", response.StatusCode, outcome)
 	}
 	return e
 }
@@ -193,6 +203,6 @@ func (s *sender) callReady(endpoint *url.URL) (status int) {
 		return 0
 	}
 	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxProblem) // only to keep the connection
+	_, _ = io.CopyN(io.Discard, response.Body, maxProblem) // drain the body so that the connection can be reused
 	return response.StatusCode
 }

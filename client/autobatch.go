@@ -14,20 +14,20 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// autoBatch is one request for one attempt of several calls. It is never repeated: each call
-// decides by itself what follows its attempt.
+// autoBatch is one HTTP request that carries one attempt of each of several calls. The batch itself
+// is never retried: each call decides on its own whether to make another attempt.
 type autoBatch struct {
 	endpoint *url.URL
 	write    bool
 	calls    []*batchedCall
-	body     []byte // has copies of keys and values: a caller that gives up may change its own
+	body     []byte // holds copies of the keys and values, because a caller that gives up may reuse its slices
 
-	ctx     context.Context // ends when nobody waits any more
+	ctx     context.Context // cancelled when no call waits for the batch any more
 	cancel  context.CancelFunc
-	waiting atomic.Int32 // calls, and the queue while more can join
+	waiting atomic.Int32 // the number of waiting calls, plus 1 while the batch is in its queue
 
-	done      chan struct{} // closed when the following, and the results of the calls, are set
-	failure   *Error        // why calls have no result
+	done      chan struct{} // closed when failure, requestID and the results of the calls are set
+	failure   *Error        // the error of the whole request, which applies to the calls that got no result
 	requestID string
 }
 
@@ -36,12 +36,13 @@ type batchedCall struct {
 	ctx      context.Context
 	request  *request
 	batch    *autoBatch
-	from, to int // its line in the body
+	from, to int // the call's line is batch.body[from:to]
 	state    atomic.Int32
-	result   wire.BatchResult // without an outcome: none came
+	result   wire.BatchResult // result.Outcome is empty if no result arrived
 }
 
-// A call leaves the state callQueued once. One that is withdrawn is certainly not applied.
+// The states of a batchedCall. A call moves from callQueued to one of the other two states exactly
+// once. A withdrawn call was never sent, so it is certainly not applied.
 const (
 	callQueued int32 = iota
 	callWithdrawn
@@ -76,9 +77,10 @@ func (p *autoBatch) send(s *sender) {
 	_, p.failure = s.attempt(p.ctx, r, p.endpoint)
 }
 
-// dropWithdrawn settles which calls are sent. This is done as late as possible, since it may take
-// long to get a connection. The length of the body is fixed by then, so the lines of the others
-// become empty ones, which servers skip.
+// dropWithdrawn decides which calls are sent, and removes those whose callers have given up. It
+// runs as late as possible, because getting a connection can take long. By then the length of the
+// body is fixed, so the lines of withdrawn calls are overwritten with spaces. Servers skip blank
+// lines.
 func (p *autoBatch) dropWithdrawn() {
 	sent := p.calls[:0]
 	for _, call := range p.calls {
@@ -109,13 +111,14 @@ func (p *autoBatch) consume(response *http.Response, silence *watchdog.Watchdog)
 	return err
 }
 
-// isRefusedAsBatch reports whether single requests may get another answer than the batch did, for
-// example from a proxy that limits paths or sizes.
+// isRefusedAsBatch reports whether the batch was refused for a reason that may not apply to single
+// requests, for example by a proxy that restricts paths or body sizes.
 func (p *autoBatch) isRefusedAsBatch() bool {
 	return p.failure != nil && p.failure.Status/100 == 4 && p.failure.Status != http.StatusTooManyRequests
 }
 
-// wait returns what attempt would. If both are nil, nothing was applied and the call must go alone.
+// wait waits for the call's result and returns it as sender.attempt would. If both return values
+// are nil, the call was not applied and the caller must send it as a single request.
 func (call *batchedCall) wait() (*reply, *Error) {
 	p := call.batch
 	defer p.leave()
@@ -139,7 +142,7 @@ func (call *batchedCall) wait() (*reply, *Error) {
 		problem := *own.Problem
 		own.Problem = &problem
 	}
-	if own.Status == http.StatusOK { // of the batch: this call got none
+	if own.Status == http.StatusOK { // the status belongs to the batch; this call got no result
 		own.Status = 0
 	}
 	return nil, &own
@@ -149,7 +152,8 @@ func (call *batchedCall) cancelled() *Error {
 	return call.request.noReply(context.Cause(call.ctx), call.batch.endpoint, call.state.Load() == callSent)
 }
 
-// answer turns the call's result into what the reply to a single request gives.
+// answer converts the call's batch result into the reply or error that a single request would have
+// produced. Like wait, it returns nil, nil if the call must be sent as a single request.
 func (call *batchedCall) answer() (*reply, *Error) {
 	r, result, problem := call.request, &call.result, call.result.Problem
 	var receipt wire.Receipt

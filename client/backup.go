@@ -9,16 +9,16 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Backup hands the state of all keys at one moment to read, as JSON lines. It must begin within
-// Config.Timeout. Then it may take as long as it needs, and ends when the server sends nothing for
-// Config.AttemptTimeout. read is called at most once, and its error is returned. Only the last line
-// tells whether the backup is complete, and not this method.
+// Backup streams the state of all keys at one moment to the function read, as JSON lines. The reply
+// must begin within Config.Timeout. After that it may take any time, but it fails if the server
+// sends nothing for Config.AttemptTimeout. Backup calls read at most once and returns its error. A
+// nil error does not mean that the backup is complete: the caller must check the last line.
 func (c *Client) Backup(ctx context.Context, read func(io.Reader) error) error {
 	return c.backup(ctx, "", read)
 }
 
-// PartialBackup is Backup without the shards that do not answer within some seconds. The first line
-// says what is missing.
+// PartialBackup is like Backup, but leaves out the shards that do not answer within a few seconds.
+// The first line of the backup says what is missing.
 func (c *Client) PartialBackup(ctx context.Context, read func(io.Reader) error) error {
 	return c.backup(ctx, "partial=true", read)
 }
@@ -42,7 +42,7 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 	return failed
 }
 
-// timeoutReader bounds the time of each Read, and not the time between them.
+// timeoutReader limits the duration of each Read. The time between two reads is not limited.
 type timeoutReader struct {
 	io.Reader
 	silence *watchdog.Watchdog
@@ -54,16 +54,17 @@ func (r timeoutReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// PrepareRestore makes an empty cluster ready for the operations "restore" of Batch, which name the
-// same baseRevision. It can be repeated. ErrConflict: the cluster is not empty.
+// PrepareRestore prepares an empty cluster for a restore. The keys are then written with "restore"
+// operations of Batch, which must carry the same baseRevision. PrepareRestore is safe to repeat. It
+// returns ErrConflict if the cluster is not empty.
 func (c *Client) PrepareRestore(ctx context.Context, baseRevision uint64) error {
 	r := &request{operation: "restore", method: http.MethodPost, path: "/v1/restore", write: true, repeatable: true}
 	body := wire.RestoreRequest{BaseRevision: baseRevision}
 	return c.call(ctx, r, body, &body)
 }
 
-// RestoreToken makes an access token of a backup valid in this cluster. It can be repeated.
-// ErrConflict: another token has its name.
+// RestoreToken makes an access token from a backup valid in this cluster. It is safe to repeat. It
+// returns ErrConflict if a different token has the same name.
 func (c *Client) RestoreToken(ctx context.Context, t wire.Token) error {
 	r := &request{operation: "restore token", key: t.Name, method: http.MethodPost, path: "/v1/tokens", write: true, repeatable: true}
 	return c.call(ctx, r, wire.CreateToken{Name: t.Name, Permissions: t.Permissions, ID: t.ID, Hash: t.Hash, Created: t.Created}, new(wire.CreatedToken))

@@ -13,14 +13,15 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Batch sends many independent operations in one request and gives each one's result, in order.
-// Operations on one key take effect in order; there is no order and no atomicity among keys. Each
-// result has its own outcome: look at all of them, also after an error. An error means that some
-// results are missing; those stand as unknown (writes) or not-applied (gets) with status 0.
+// Batch sends many independent operations in one request and returns their results in the same
+// order. Operations on the same key take effect in order. Operations on different keys are neither
+// ordered nor atomic. Each result has its own outcome, so check all results, even if Batch returns
+// an error. An error means that some results did not arrive. These results have status 0 and the
+// outcome unknown (for writes) or not-applied (for gets).
 //
-// The request is sent again only if nothing of it was executed, or if a second execution does no
-// harm: when all its writes carry an IdempotencyKey (Config.AutoIdempotency adds them) and no key
-// of the store occurs twice. Option: OnlyThisCall.
+// Batch retries the request only if none of it was executed, or if executing it twice is harmless.
+// That is the case if every write has an IdempotencyKey (Config.AutoIdempotency adds them) and no
+// two operations are on the same key. Option: OnlyThisCall.
 func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, list ...Option) ([]wire.BatchResult, error) {
 	const name = "batch"
 	if len(operations) > wire.MaxBatchOperations {
@@ -31,7 +32,7 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 		return nil, e
 	}
 	if o.idempotencyKey != "" || o.emptyIdempotencyKey {
-		return nil, refuse(name, "", wire.CodeInvalidRequest, "it takes no idempotency key as an option: give one to each operation, or set Config.AutoIdempotency")
+		return nil, refuse(name, "", wire.CodeInvalidRequest, "a batch takes no idempotency key as an option: set one in each operation, or set Config.AutoIdempotency")
 	}
 	given := operations
 	if c.config.AutoIdempotency {
@@ -66,7 +67,7 @@ func batchRequest(body []byte, write bool) *request {
 	return &request{operation: "batch", method: http.MethodPost, path: "/v1/batch", header: [][2]string{{"Content-Type", "application/x-ndjson"}}, body: body, write: write}
 }
 
-// eachResult reads the reply to a batch of count operations.
+// eachResult reads the reply to a batch of count operations, and calls take for each result.
 func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func(wire.BatchResult)) error {
 	var decoder wire.ResultDecoder
 	err := eachLine(body, silence, func(line []byte) (bool, error) {
@@ -82,9 +83,9 @@ func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func
 		if _, isEnd, err := parseEnd(line); isEnd {
 			return true, err
 		}
-		return false, fmt.Errorf("result %d of a batch of %d, outcome %q", result.Index, count, result.Outcome)
+		return false, fmt.Errorf("invalid result with index %d in a batch of %d operations, outcome %q", result.Index, count, result.Outcome)
 	})
-	if err == nil { // a connection is used again only if the end of its body was read
+	if err == nil { // net/http reuses a connection only if the body was read to its end
 		_, _ = body.Read(make([]byte, 1))
 	}
 	return err
@@ -93,10 +94,10 @@ func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func
 type batch struct {
 	operations []wire.BatchOperation
 	results    []wire.BatchResult
-	fresh      []bool // by operation: the attempt at hand has answered it
+	fresh      []bool // fresh[i] is true if the current attempt has answered operation i
 }
 
-// consume takes in the results of one attempt.
+// consume reads and stores the results of one attempt.
 func (b *batch) consume(response *http.Response, silence *watchdog.Watchdog) error {
 	b.fresh = make([]bool, len(b.operations))
 	b.forgetReads()
@@ -109,8 +110,8 @@ func (b *batch) consume(response *http.Response, silence *watchdog.Watchdog) err
 	return err
 }
 
-// forgetReads removes the results of gets, which each attempt repeats. Results of different
-// attempts could contradict each other.
+// forgetReads discards the results of gets from earlier attempts. Each attempt executes the gets
+// again, and results from different attempts could contradict each other.
 func (b *batch) forgetReads() {
 	for i, operation := range b.operations {
 		if operation.Op == "get" {
@@ -119,9 +120,10 @@ func (b *batch) forgetReads() {
 	}
 }
 
-// take stores a result, but keeps what is certain: an operation that was applied stays applied, and
-// a refusal proves nothing about an earlier attempt unless it is recorded under the idempotency
-// key.
+// take stores a result without losing what earlier attempts have shown. An operation that was
+// applied stays applied. An operation with an unknown outcome stays unknown after a refusal, unless
+// the servers record that kind of refusal under the idempotency key, in which case it covers the
+// earlier attempts too.
 func (b *batch) take(result wire.BatchResult) {
 	i := result.Index
 	b.fresh[i] = true
@@ -137,8 +139,8 @@ func (b *batch) take(result wire.BatchResult) {
 	b.results[i] = result
 }
 
-// missing marks the writes without a result as unknown, after an attempt that may have been carried
-// out.
+// missing is called after an attempt that may have been executed. It marks the writes that got no
+// result as unknown.
 func (b *batch) missing() {
 	for i, operation := range b.operations {
 		answered := i < len(b.fresh) && b.fresh[i]
@@ -146,11 +148,13 @@ func (b *batch) missing() {
 			b.results[i] = wire.BatchResult{Index: i, Outcome: wire.Unknown}
 		}
 	}
-	b.fresh = nil // the next attempt may not even get to a reply
+	b.fresh = nil // the next attempt may fail before consume resets this
 }
 
-// includeEarlierCalls marks writes under the caller's own idempotency keys as unknown, if nobody
-// has looked these keys up. failure may be nil.
+// includeEarlierCalls accounts for earlier calls that used the same idempotency keys. If the caller
+// supplied a write's idempotency key, and the write failed before a server looked that idempotency
+// key up, an earlier call may have applied the write. Its outcome then becomes unknown. failure may
+// be nil.
 func (b *batch) includeEarlierCalls(given []wire.BatchOperation, failure *Error) {
 	for i, operation := range given {
 		result := &b.results[i]
@@ -166,7 +170,7 @@ func (b *batch) includeEarlierCalls(given []wire.BatchOperation, failure *Error)
 }
 
 func encodeBatch(operations []wire.BatchOperation) ([]byte, error) {
-	const usualOverhead = 64 // bytes of a line
+	const usualOverhead = 64 // the typical number of bytes of JSON syntax in a line
 	size := 0
 	for i := range operations {
 		size += (len(operations[i].Key)+len(operations[i].Value))*4/3 + len(operations[i].IdempotencyKey) + usualOverhead
@@ -181,7 +185,8 @@ func encodeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	return body, nil
 }
 
-// encodeLargeBatch is slower, but keeps all text as text: with base64 the batch might not fit.
+// encodeLargeBatch is slower than AppendLine, but uses base64 only for bytes that are not valid
+// UTF-8. With more base64, a large batch might exceed the size limit.
 func encodeLargeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
@@ -191,7 +196,8 @@ func encodeLargeBatch(operations []wire.BatchOperation) ([]byte, error) {
 			return nil, fmt.Errorf("operation %d: %w", i, err)
 		}
 	}
-	// The largest value of a server may need more, and can be restored only in this way.
+	// A single restore operation may exceed the limit, because there is no other way to restore a
+	// value of the largest size that a server can allow.
 	isRestore := len(operations) == 1 && operations[0].Op == "restore"
 	if body.Len() > wire.MaxBatchBytes && !isRestore {
 		return nil, fmt.Errorf("the batch has %d bytes, at most %d are allowed: send fewer operations at a time", body.Len(), wire.MaxBatchBytes)
@@ -218,8 +224,9 @@ func writes(operations []wire.BatchOperation) bool {
 	return false
 }
 
-// repeatableBatch reports whether the batch may be sent again after an unknown outcome. If a key
-// occurs twice, a repeat could run the first operation after the second.
+// repeatableBatch reports whether the batch may be sent again after an unknown outcome. Every write
+// needs an idempotency key. Also, no key may occur twice, because a retry could then execute the
+// first operation on that key after the second.
 func repeatableBatch(operations []wire.BatchOperation) bool {
 	seen := map[string]bool{}
 	for _, operation := range operations {

@@ -11,15 +11,19 @@ import (
 
 // The rules are under "Auto-batches" in README.md.
 const (
-	// queueDepth is how many requests of a queue may be under way before calls wait. So the next
-	// one is at the leader when its log entry in flight ends.
+	// queueDepth is the number of requests that a queue may have in flight before further calls
+	// wait. With two, the next request has already reached the leader when the leader finishes
+	// replicating the previous log entry.
 	queueDepth = 2
-	// maxBatchWait is how long a request counts as under way, and so the longest wait of a call.
+	// maxBatchWait is the longest time that a request counts as in flight. It is therefore also the
+	// longest time that a call waits in a queue.
 	maxBatchWait = 10 * time.Millisecond
-	// A batch of this size is sent at once. It fills a log entry.
+	// A batch that reaches one of these sizes is sent at once, because it already fills a log
+	// entry.
 	fullBatchCalls = 512
 	fullBatchBytes = 256 << 10
-	// refusalPause is how long calls go alone after a server or proxy has refused a batch as such.
+	// refusalPause is how long calls are sent as single requests after a server or proxy has
+	// refused a whole batch.
 	refusalPause = 10 * time.Second
 )
 
@@ -29,30 +33,31 @@ type batcher struct {
 	routes  *routes
 	maxWait time.Duration // see maxBatchWait
 
-	mu          sync.Mutex // guards the rest, all queues, and batches that are not sent yet
+	mu          sync.Mutex // guards the fields below, all queues, and the batches that are not sent yet
 	queues      map[queueKey]*queue
 	pausedUntil time.Time // see refusalPause
 	tableAsked  time.Time
 }
 
-// queueKey is what calls must have in common to share a request. So reads do not wait for a disk,
-// and no call waits for another shard or node than its own.
+// queueKey is what calls must have in common to share a request. Separate queues ensure that reads
+// do not wait for the disk writes of other calls, and that no call waits for a shard or node that
+// it does not need.
 type queueKey struct {
 	scheme, host string
 	user         *url.Userinfo
-	shard        int // unknownShard without a slot table
+	shard        int // unknownShard if the client has no slot table
 	write        bool
 }
 
 const unknownShard = -1
 
 type queue struct {
-	underWay int        // requests
-	open     *autoBatch // the calls that wait; nil: none
-	lastSize int        // of a batch's body, in bytes: the next one is probably similar
+	underWay int        // the number of requests in flight
+	open     *autoBatch // the batch that collects the waiting calls, or nil if none are waiting
+	lastSize int        // the body size of the last batch in bytes, used to size the next buffer
 }
 
-// attemptShared is attempt, in one request with other calls if there are any.
+// attemptShared is like sender.attempt, but may send r in one batch with concurrent calls.
 func (b *batcher) attemptShared(ctx context.Context, r *request, endpoint *url.URL) (*reply, *Error) {
 	if r.line.Op == "" || b.sender.config.DisableAutoBatch || ctx.Err() != nil {
 		return b.sender.attempt(ctx, r, endpoint)
@@ -66,7 +71,8 @@ func (b *batcher) attemptShared(ctx context.Context, r *request, endpoint *url.U
 	return b.sender.attempt(ctx, r, endpoint)
 }
 
-// enqueue adds r to a batch. If it returns no call, the caller sends r alone and then calls ended.
+// enqueue adds r to a batch and returns the batched call. If it returns a nil call, the caller must
+// send r as a single request and call ended afterwards.
 func (b *batcher) enqueue(ctx context.Context, r *request, endpoint *url.URL) (call *batchedCall, ended func()) {
 	key := queueKey{endpoint.Scheme, endpoint.Host, endpoint.User, unknownShard, r.write}
 	table := b.routes.table.Load()
@@ -97,8 +103,8 @@ func (b *batcher) enqueue(ctx context.Context, r *request, endpoint *url.URL) (c
 	return call, nil
 }
 
-// countRequest counts a request as under way until ended is called, at most for maxWait. The caller
-// holds mu.
+// countRequest counts a request as in flight until ended is called or maxWait has passed. The
+// caller holds mu.
 func (b *batcher) countRequest(q *queue) (ended func()) {
 	q.underWay++
 	release := func() {
@@ -116,12 +122,13 @@ func (b *batcher) countRequest(q *queue) (ended func()) {
 	}
 }
 
-// sendOpenBatch takes the batch out of the queue first: a get that joined it later could miss a
-// write that was acknowledged before the get began. The caller holds mu.
+// sendOpenBatch sends the queue's open batch. It first removes the batch from the queue, because a
+// get that joined a batch after it was sent could miss a write that was acknowledged before the get
+// began. The caller holds mu.
 func (b *batcher) sendOpenBatch(q *queue) {
 	p, ended := q.open, b.countRequest(q)
 	q.open, q.lastSize = nil, len(p.body)
-	p.leave() // the queue's share
+	p.leave() // drop the queue's count in p.waiting
 	go func() {
 		if p.send(b.sender); p.isRefusedAsBatch() {
 			b.mu.Lock()
@@ -129,14 +136,16 @@ func (b *batcher) sendOpenBatch(q *queue) {
 			b.mu.Unlock()
 		}
 		close(p.done)
-		// Callers in a loop come back at once. If the request ended before they have their results,
-		// the first of them would go alone, and take a whole log entry while the others wait.
+		// Count the request as in flight until all callers have taken their results. Callers in a
+		// loop make their next call at once. If the queue had room by then, the first of them would
+		// be sent alone and occupy a whole log entry while the others wait.
 		<-p.ctx.Done()
 		ended()
 	}()
 }
 
-// startTableFetch fetches a missing or old slot table, while calls go on. The caller holds mu.
+// startTableFetch fetches the slot table in the background if it is missing or outdated. The caller
+// holds mu.
 func (b *batcher) startTableFetch() {
 	isNeeded := b.routes.table.Load() == nil || b.routes.stale.Load()
 	if isNeeded && time.Since(b.tableAsked) > tableTimeout {

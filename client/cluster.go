@@ -11,9 +11,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Operation looks up what became of a write under an idempotency key. ErrNotFound does not mean
-// that the write was not applied: it may still be on its way, or its key may be forgotten, after
-// ten minutes at the earliest.
+// Operation looks up the result of the write that used an idempotency key. ErrNotFound does not
+// mean that the write was not applied: the write may still be in flight, or the servers may have
+// forgotten the idempotency key. The option IdempotencyKey says how long they remember it.
 func (c *Client) Operation(ctx context.Context, idempotencyKey string) (wire.IdempotencyResult, error) {
 	const name = "look up operation"
 	if e := checkIdempotencyKey(name, idempotencyKey, idempotencyKey); e != nil {
@@ -24,8 +24,9 @@ func (c *Client) Operation(ctx context.Context, idempotencyKey string) (wire.Ide
 	return operation, c.call(ctx, r, nil, &operation)
 }
 
-// InitCluster creates the cluster of nodes that were started with --join, or returns the one that
-// is there. It is safe to repeat. The error is ErrUnavailable while a node of --join is missing.
+// InitCluster creates a cluster from the nodes that were started with --join. If the cluster
+// already exists, InitCluster returns it, so the call is safe to repeat. It returns ErrUnavailable
+// while a node that is listed in --join is missing.
 func (c *Client) InitCluster(ctx context.Context) (wire.InitReply, error) {
 	var reply wire.InitReply
 	r := &request{operation: "cluster init", method: http.MethodPost, path: "/v1/cluster/init", write: true, repeatable: true}
@@ -52,29 +53,31 @@ func (c *Client) TransferLeader(ctx context.Context, shard wire.Shard, to string
 	return reply, c.call(ctx, shardRequest("transfer the leader of", shard, "transfer-leader"), wire.TransferRequest{To: to}, &reply)
 }
 
-// ChangeSettings changes those settings of the cluster that are not nil, and returns all of them.
-// Replicas and leaders then move by themselves: see Plan. Table has the present settings.
+// ChangeSettings changes the cluster settings that are not nil in change, and returns all settings.
+// The cluster then moves replicas and leaders automatically; see Plan. To read the current
+// settings, call Table.
 func (c *Client) ChangeSettings(ctx context.Context, change wire.SettingsChange) (wire.Settings, error) {
 	var reply wire.Settings
 	r := &request{operation: "change settings", method: http.MethodPost, path: "/v1/cluster/settings", write: true}
 	return reply, c.call(ctx, r, change, &reply)
 }
 
-// Plan says where replicas are, and how they and leaders will move by themselves.
+// Plan returns where the replicas are, and which moves of replicas and leaders the cluster will
+// make automatically.
 func (c *Client) Plan(ctx context.Context) (wire.PlacementPlan, error) {
 	var plan wire.PlacementPlan
 	r := &request{operation: "cluster plan", method: http.MethodGet, path: "/v1/cluster/plan", localView: true}
 	return plan, c.call(ctx, r, nil, &plan)
 }
 
-// SplitShard begins to split a shard in two. The split goes on by itself: Table lists it until it
-// is finished.
+// SplitShard starts splitting a shard in two. The split continues in the background, and Table
+// lists it until it is finished.
 func (c *Client) SplitShard(ctx context.Context, shard wire.Shard) (wire.SplitReply, error) {
 	return c.SplitShardBy(ctx, shard, "")
 }
 
-// SplitShardBy is SplitShard that hands over about half of the shard's data or load. ErrConflict:
-// no split would do that, and the error says why.
+// SplitShardBy is like SplitShard, but hands about half of the shard's data or load to the new
+// shard. If no split can achieve that, it returns ErrConflict with the reason.
 func (c *Client) SplitShardBy(ctx context.Context, shard wire.Shard, by wire.SplitBy) (wire.SplitReply, error) {
 	var reply wire.SplitReply
 	r := shardRequest("split", shard, "split")
@@ -84,14 +87,16 @@ func (c *Client) SplitShardBy(ctx context.Context, shard wire.Shard, by wire.Spl
 	return reply, c.call(ctx, r, nil, &reply)
 }
 
-// DrainNode lets the replicas and leaders of a node move to others, or lets it have some again.
+// DrainNode makes the cluster move all replicas and leaders off a node. With cancel, it allows the
+// node to have replicas again.
 func (c *Client) DrainNode(ctx context.Context, node string, cancel bool) (wire.Node, error) {
 	var reply wire.Node
 	r := &request{operation: "drain node", key: node, method: http.MethodPost, path: "/v1/cluster/nodes/" + EscapeKey(node) + "/drain", write: true}
 	return reply, c.call(ctx, r, wire.DrainRequest{Cancel: cancel}, &reply)
 }
 
-// RemoveNode removes a node from the cluster for good. It must be drained, and have no replicas.
+// RemoveNode permanently removes a node from the cluster. The node must be drained and have no
+// replicas left.
 func (c *Client) RemoveNode(ctx context.Context, node string) (wire.Node, error) {
 	var reply wire.Node
 	r := &request{operation: "remove node", key: node, method: http.MethodDelete, path: "/v1/cluster/nodes/" + EscapeKey(node), write: true}
@@ -104,8 +109,8 @@ func (c *Client) Snapshot(ctx context.Context, shard wire.Shard) (wire.SnapshotR
 	return reply, c.call(ctx, shardRequest("snapshot", shard, "snapshot"), nil, &reply)
 }
 
-// Health asks one endpoint once whether it is "live", "ready", "replicated" or "leader". nil means
-// yes.
+// Health runs one health check on one endpoint, without retries. check is "live", "ready",
+// "replicated" or "leader". Health returns nil if the check passes.
 func (c *Client) Health(ctx context.Context, check string) error {
 	switch check {
 	case "live", "ready", "replicated", "leader":
@@ -128,7 +133,7 @@ func shardRequest(name string, shard wire.Shard, verb string) *request {
 	return &request{operation: name, key: "shard " + id, method: http.MethodPost, path: "/v1/cluster/shards/" + id + "/" + verb, write: true}
 }
 
-// call sends r, with in as its JSON body if it is not nil, and decodes the reply into out.
+// call sends r and decodes the JSON reply into out. If in is not nil, it is sent as the JSON body.
 func (c *Client) call(ctx context.Context, r *request, in, out any) error {
 	if in != nil {
 		body, err := json.Marshal(in)
@@ -155,14 +160,14 @@ func (c *Client) Tokens(ctx context.Context) ([]wire.Token, error) {
 	return reply.Tokens, err
 }
 
-// CreateToken creates a token. Its secret part is in the reply only.
+// CreateToken creates a token. The reply is the only opportunity to get the token's secret.
 func (c *Client) CreateToken(ctx context.Context, name string, permissions wire.Permissions) (wire.CreatedToken, error) {
 	var reply wire.CreatedToken
 	r := &request{operation: "create token", key: name, method: http.MethodPost, path: "/v1/tokens", write: true}
 	return reply, c.call(ctx, r, wire.CreateToken{Name: name, Permissions: permissions}, &reply)
 }
 
-// RevokeToken makes a token invalid for good.
+// RevokeToken permanently invalidates a token.
 func (c *Client) RevokeToken(ctx context.Context, name string) (wire.Token, error) {
 	var reply wire.Token
 	r := &request{operation: "revoke token", key: name, method: http.MethodDelete, path: "/v1/tokens/" + url.PathEscape(name), write: true, repeatable: true}

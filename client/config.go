@@ -17,79 +17,90 @@ import (
 // Config says how to reach a cluster. The zero value reaches `kvorum dev` or `kvorum serve` on this
 // machine.
 type Config struct {
-	// Endpoints are base URLs of nodes, routers or load balancers: http://host:port, or
-	// https://user:password@host:port. Names are resolved at each dial. With several, calls leave
-	// one that hangs within 2 s. Exceptions, which wait for AttemptTimeout: a watch or backup whose
-	// reply has begun, and a write without an idempotency key that was sent already.
-	// Default: http://127.0.0.1:8080.
+	// Endpoints are the base URLs of nodes, routers or load balancers: http://host:port, or
+	// https://user:password@host:port. Host names are resolved at each dial. If there are several
+	// endpoints and one hangs, calls switch to another one within 2 s. Two kinds of calls wait for
+	// AttemptTimeout instead: a watch or backup whose reply has begun, and a write without an
+	// idempotency key that has already been sent. Default: http://127.0.0.1:8080.
 	Endpoints []string
-	// Token proves who the client is. Neither it nor a password is sent over plain HTTP, except to
-	// this machine. White space around it, such as the newline of a file, is ignored.
+	// Token authenticates the client. Tokens and passwords are never sent over plain HTTP, except
+	// to this machine. Surrounding white space, such as the final newline of a file, is ignored.
 	Token string
-	// TLS is for endpoints with https://; nil: the authorities that the system trusts.
+	// TLS configures connections to https:// endpoints. If it is nil, the client trusts the
+	// system's certificate authorities.
 	TLS *tls.Config
-	// Header is added to each request, for proxies in between.
+	// Header is added to each request, for example for proxies between the client and the cluster.
 	Header http.Header
-	// Timeout bounds one whole operation with all its attempts. An earlier deadline of the context
-	// wins. Listings are bounded by it per page. An operation ends before, with the server's
-	// reason, if the time left is shorter than the server took to refuse the last attempt. A shard
-	// without a leader takes 8 s for that. Default 30 s.
+	// Timeout limits one whole operation, including all its attempts. If the context has an earlier
+	// deadline, that deadline applies. For listings, the limit applies to each page. An operation
+	// fails early, with the server's last error, if less time is left than the server took to
+	// refuse the last attempt; a shard without a leader takes 8 s to refuse. Default 30 s.
 	Timeout time.Duration
-	// AttemptTimeout bounds one attempt; in a streamed reply, the silence between two lines. It
-	// should be longer than the server's own request timeout (10 s), which answers with more
-	// knowledge. Default 15 s.
+	// AttemptTimeout limits one attempt. In a streamed reply it limits the time between two lines.
+	// It should be longer than the server's own request timeout (10 s), because the server's
+	// timeout error says more about the cause and the outcome. Default 15 s.
 	AttemptTimeout time.Duration
-	// ConnectTimeout bounds the time to resolve a name and connect, so that a machine that is off
-	// does not cost a whole AttemptTimeout. Default 6 s: a resolver asks its next server after 5 s.
+	// ConnectTimeout limits the time to resolve a name and connect, so that a machine that is
+	// switched off does not cost a whole AttemptTimeout. The default is 6 s, because a DNS resolver
+	// tries its next server after 5 s.
 	ConnectTimeout time.Duration
-	// Retry says how often and how fast to try again what is safe to try again.
+	// Retry controls how often and how quickly the client retries operations that are safe to
+	// retry.
 	Retry RetryPolicy
-	// DirectRouting fetches the slot table and sends each key's operations to its shard's members,
-	// which saves a hop. The table is a hint: when it is old the nodes forward as ever. The
-	// members' API addresses must be reachable from here.
+	// DirectRouting makes the client fetch the slot table and send each operation on a key directly
+	// to the replicas of the key's shard, which saves a network hop. The table is only a hint: if
+	// it is outdated, the nodes forward the request as usual. The client must be able to reach the
+	// API addresses of all nodes.
 	DirectRouting bool
-	// Zone is where this client runs, as in the flag --zone of nodes. Reads of keys go to the
-	// replicas there by turns, and elsewhere only if these fail. It needs DirectRouting.
+	// Zone is the zone in which this client runs, named as in the nodes' --zone flag. Reads of
+	// single keys go to the replicas in this zone in round-robin order, and to other zones only if
+	// these replicas fail. Zone requires DirectRouting.
 	Zone string
-	// Consistency is the default of reads; "" is linearizable. MaxStale is the bound for
-	// wire.Bounded.
+	// Consistency is the default consistency of reads; "" means linearizable. MaxStale is the
+	// maximum staleness of wire.Bounded reads.
 	Consistency wire.Consistency
 	MaxStale    time.Duration
-	// AutoIdempotency gives each write without an idempotency key a random one, so that it is
-	// executed once and yet can be repeated after any failure. Most applications want it. Servers
-	// keep these keys in a bounded store, which limits the lasting rate of writes: see README.md.
+	// AutoIdempotency generates a random idempotency key for each write that has none. The client
+	// can then retry the write after any failure, and it is still executed at most once. Most
+	// applications should set it. Servers keep idempotency keys in a store of bounded size, which
+	// limits the sustained write rate; see README.md.
 	AutoIdempotency bool
-	// DisableAutoBatch gives each call a request of its own. By default, calls on keys of one shard
-	// that are made at the same time share requests, with the same results. A call waits for that
-	// only while two such requests are under way, and for at most 10 ms. Values above 16 KiB,
-	// SetExpiry, and reads that are conditional, bounded or stale always go alone. A shared request
-	// does not carry the values of its callers' contexts, such as an httptrace.ClientTrace.
+	// DisableAutoBatch sends each call in a request of its own. By default, concurrent calls on
+	// keys of the same shard are combined into batches, which does not change their results. A call
+	// waits for a batch only while two requests of the same kind are in flight, and for at most 10
+	// ms. These calls are never batched: calls with values above 16 KiB, SetExpiry, and
+	// conditional, bounded or stale reads. A batch does not carry the values of its callers'
+	// contexts, such as an httptrace.ClientTrace.
 	DisableAutoBatch bool
 	// Dial opens a connection to host:port. The default uses TCP. If Dial returns ErrClosed, the
 	// call ends at once.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// MaxIdleConnections kept per endpoint. Default 64.
+	// MaxIdleConnections is the number of idle connections that are kept for each endpoint. Default
+	// 64.
 	MaxIdleConnections int
 	// UserAgent is sent with each request. Default "kvorum-client".
 	UserAgent string
 }
 
-// RetryPolicy bounds retries. Waits grow from Base to Max by doubling, each drawn at random from
-// its upper half.
+// RetryPolicy limits retries. The wait between attempts starts at Base and doubles up to Max. With
+// jitter, each actual wait is between 50% and 100% of that value.
 type RetryPolicy struct {
-	MaxAttempts int           // 1: never try again; 0: until the deadline
+	MaxAttempts int           // 1 disables retries; 0 retries until the deadline
 	Base        time.Duration // default 25 ms
 	Max         time.Duration // default 2 s
-	// UnreachableTimeout bounds the attempts for as long as no endpoint has taken a connection:
-	// each refused it, or its name is not known. 0: such an attempt is repeated like any other.
+	// UnreachableTimeout limits how long the client retries as long as every attempt has failed
+	// because the connection was refused or the host name is unknown. If it is 0, such attempts are
+	// retried like any others.
 	UnreachableTimeout time.Duration
 }
 
-// Client is safe for concurrent use. Share one: see Config.DisableAutoBatch. Its goroutines end by
-// themselves, seconds after the last call at the latest. Close it to let go of idle connections.
+// Client is a client of one kvorum cluster. It is safe for concurrent use. Share one Client among
+// goroutines, so that their calls can be batched; see Config.DisableAutoBatch. Its background
+// goroutines exit within seconds of the last call. Close releases its idle connections.
 //
-// A Client stays with the first cluster that answers it. If its endpoints lead only to another one,
-// as after a restore, calls fail with ErrWrongCluster: make a new Client to use that cluster.
+// A Client is bound to the first cluster that answers it. If its endpoints later lead only to a
+// different cluster, for example after a restore, calls fail with ErrWrongCluster. Create a new
+// Client to use that cluster.
 type Client struct {
 	config  Config
 	routes  routes
@@ -127,7 +138,7 @@ func New(config Config) (*Client, error) {
 	return c, nil
 }
 
-// Close lets go of idle connections. Calls under way go on.
+// Close closes idle connections. Calls in progress continue.
 func (c *Client) Close() error {
 	c.sender.transport.CloseIdleConnections()
 	return nil
@@ -162,8 +173,9 @@ func setDefault(d *time.Duration, value time.Duration) {
 func parseEndpoint(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil {
-		// neither the text nor the error as it is: there may be a password in them
-		return nil, fmt.Errorf("client: an endpoint is no URL such as http://host:port: %w", errors.Unwrap(err))
+		// Do not include the text or the url.Error that quotes it, because the text may contain a
+		// password.
+		return nil, fmt.Errorf("client: an endpoint is not a URL such as http://host:port: %w", errors.Unwrap(err))
 	}
 	if (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || (u.Path != "" && u.Path != "/") || u.RawQuery != "" {
 		return nil, fmt.Errorf("client: endpoint %q: want http://host:port", u.Redacted())
@@ -181,7 +193,8 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 
 func newTransport(config Config) *http.Transport {
 	protocols := new(http.Protocols)
-	// over HTTP/2 a connection that dies may replay a write that was already executed
+	// Use only HTTP/1. With HTTP/2, when a connection dies, the transport may resend a write that
+	// was already executed.
 	protocols.SetHTTP1(true)
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
@@ -192,7 +205,7 @@ func newTransport(config Config) *http.Transport {
 		TLSClientConfig:       config.TLS,
 		DialContext:           dial,
 		Protocols:             protocols,
-		DisableCompression:    true, // values are sent as they are; a length must stay a length
+		DisableCompression:    true, // values are transferred unchanged, so that Content-Length is the length of the value
 		MaxIdleConns:          4 * config.MaxIdleConnections,
 		MaxIdleConnsPerHost:   config.MaxIdleConnections,
 		IdleConnTimeout:       60 * time.Second,

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// authorize adds the headers of Config.Header, and what proves who the client is.
+// authorize adds the headers of Config.Header and the client's credentials to h.
 func (c *Config) authorize(h http.Header, endpoint *url.URL) {
 	for name, values := range c.Header {
 		h[http.CanonicalHeaderKey(name)] = values
@@ -27,8 +27,9 @@ func (c *Config) authorize(h http.Header, endpoint *url.URL) {
 
 var headerName = regexp.MustCompile("^[-0-9A-Za-z!#$%&'*+.^_`|~]+$")
 
-// checkHeaders refuses what http.Transport would not send. Its refusal looks like a failure to
-// connect, which a watch repeats for ever. The errors have no values, which may be secret.
+// checkHeaders rejects headers that http.Transport would refuse to send. The transport's error
+// would look like a failure to connect, which a watch retries forever. The errors do not include
+// header values, because these may be secret.
 func (c *Config) checkHeaders() error {
 	for field, value := range map[string]string{"Token": c.Token, "UserAgent": c.UserAgent} {
 		if hasControl(value) {
@@ -47,7 +48,8 @@ func hasControl(value string) bool {
 	return strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
 }
 
-// mayReceive returns an error if a secret of the client would cross the network unprotected.
+// mayReceive returns an error if a request to endpoint would send a token or password over the
+// network unencrypted.
 func (c *Config) mayReceive(endpoint *url.URL) error {
 	hasSecret := c.Token != "" || endpoint.User != nil
 	for name := range c.Header {
@@ -59,8 +61,9 @@ func (c *Config) mayReceive(endpoint *url.URL) error {
 	return fmt.Errorf("client: endpoint http://%s: a token or password is not sent over plain HTTP to another machine, where others could read it: use https://", endpoint.Host)
 }
 
-// IsProtected reports whether nobody on the network can read what is sent to an endpoint: it uses
-// TLS, or is on this machine. Tokens and passwords are sent to no others.
+// IsProtected reports whether traffic to an endpoint is safe from eavesdropping, because the
+// endpoint uses TLS or is on this machine. The client sends tokens and passwords only to such
+// endpoints.
 func IsProtected(endpoint string) bool {
 	u, err := parseEndpoint(endpoint)
 	return err == nil && (u.Scheme == "https" || isLoopback(u.Hostname()))

@@ -10,12 +10,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// DeletePrefix deletes all keys that begin with prefix, which must not be empty, and returns how
-// many. If a reply was lost, there may have been more. This is not atomic: other requests come in
-// between, and keys that are stored meanwhile may stay. After an error, call it again for the rest.
+// DeletePrefix deletes all keys that begin with prefix, which must not be empty, and returns the
+// number of deleted keys. The number may be too low if a reply was lost. The deletion is not
+// atomic: other requests may run in between, and keys that are written meanwhile may remain. After
+// an error, call DeletePrefix again to delete the remaining keys.
 //
-// It sends requests, each bounded by Config.Timeout, until all keys are deleted. Between two of
-// them it calls progress, if that is not nil, with the number of keys so far.
+// DeletePrefix sends as many requests as it needs, each limited by Config.Timeout. If progress is
+// not nil, it is called between two requests with the number of keys deleted so far.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string, progress func(deleted uint64)) (deleted uint64, err error) {
 	const operation = "delete-prefix"
 	if e := checkKey(operation, prefix); e != nil {
@@ -25,7 +26,7 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, progress func(
 	for {
 		reply, failure := c.do(ctx, r)
 		if failure != nil {
-			if deleted > 0 { // so it is not true that nothing was applied
+			if deleted > 0 { // earlier requests have deleted keys, so "not applied" would be wrong
 				failure.Outcome = wire.Unknown
 				failure.Detail = fmt.Sprintf("%d keys were deleted, perhaps not all: %s", deleted, failure.Detail)
 			}

@@ -1,16 +1,17 @@
 // Package client talks to a kvorum cluster over its HTTP API.
 //
-// Every call ends in exactly one outcome. A result without an error means applied (for a read:
-// answered). An error is always an *Error, and its Outcome says whether the operation did not
-// happen and never will (not-applied), or may have happened or may still happen (unknown). The
-// client never turns one into the other: once one attempt of an operation was sent and not
-// answered, the operation ends as applied or as unknown, whatever later attempts say, unless an
-// idempotency key proves more.
+// Every call ends with exactly one of three outcomes. A nil error means that a write was applied,
+// or that a read was answered. An error is always an *Error. Its Outcome says whether the operation
+// did not happen and never will (not-applied), or may have happened or may still happen (unknown).
+// The client never reports one outcome as another. Once an attempt of a write was sent and not
+// answered, the write ends as applied or unknown, even if later attempts are refused. The only
+// exception is a refusal that the servers have recorded under the write's idempotency key, because
+// that refusal covers all attempts.
 //
-// The client repeats only what is safe to repeat: reads; writes that were refused with a proof (a
-// reply 429 or 503 that says not-applied) or that never left this machine; and any write under an
-// idempotency key.
+// The client retries only what is safe to retry: reads, writes that were never sent, writes that a
+// server provably refused (a 429 or 503 reply with the outcome not-applied), and any write that has
+// an idempotency key.
 //
-// Calls that are made at the same time share a request, a batch, unless Config.DisableAutoBatch is
-// set. Each call keeps its own outcome.
+// Concurrent calls are combined into one batch request, unless Config.DisableAutoBatch is set. Each
+// call still has its own outcome.
 package client

@@ -37,23 +37,24 @@ var ErrClosed = errors.New("the node is closed")
 type Error struct {
 	Operation string        // put, get, ...
 	Key       string        // the key, if the operation has one
-	Outcome   wire.Outcome  // what became of the operation, all attempts together
-	Code      wire.Code     // what the server said, "" if it said nothing
+	Outcome   wire.Outcome  // the outcome of the operation, taking all attempts into account
+	Code      wire.Code     // the server's problem code, or "" if there is none
 	Status    int           // HTTP status of the last reply, 0 without one
 	Detail    string        // what happened and what to do
 	Problem   *wire.Problem // body of the last reply, nil without one
-	Receipt   wire.Receipt  // of the last reply, zero without one
-	Attempts  int           // how many were made
+	Receipt   wire.Receipt  // receipt of the last reply, zero without one
+	Attempts  int           // number of attempts that were made
 	Err       error         // the cause, such as a connection error or the context's
 
-	// IdempotencyKey is the one that a write on a key was sent under, "" without one. If the
-	// outcome is unknown, the same write with this key is executed at most once, and gets the first
-	// answer again. The option IdempotencyKey says for how long.
+	// IdempotencyKey is the idempotency key that the write was sent with, or "" if it had none. If
+	// the outcome is unknown, send the same write again with this idempotency key: the write is
+	// executed at most once, and a repetition returns the original result. The option
+	// IdempotencyKey says for how long this works.
 	IdempotencyKey string
 
 	endpoint     string        // host:port of the last attempt
-	retryAfter   time.Duration // what the server asked for
-	write        bool          // of an operation that may have an effect
+	retryAfter   time.Duration // the Retry-After of the last reply
+	write        bool          // the operation is a write
 	notConnected bool          // the last attempt never had a connection
 }
 
@@ -132,7 +133,8 @@ func (e *Error) Is(target error) bool {
 	return false
 }
 
-// OutcomeOf gives the outcome of a call of this package from its error: nil means applied.
+// OutcomeOf returns the outcome of a call of this package, given the call's error. A nil error
+// means applied.
 func OutcomeOf(err error) wire.Outcome {
 	var e *Error
 	switch {
@@ -144,7 +146,7 @@ func OutcomeOf(err error) wire.Outcome {
 	return wire.Unknown
 }
 
-// refuse makes the error of an invalid request, which is not sent.
+// refuse returns the error for an invalid request that the client rejects without sending it.
 func refuse(operation, key string, code wire.Code, detail string) *Error {
 	return &Error{Operation: operation, Key: key, Outcome: wire.NotApplied, Code: code, Status: wire.Codes[code].Status, Detail: detail}
 }

@@ -12,18 +12,21 @@ import (
 
 // The rules are under "An endpoint that hangs" in README.md.
 const (
-	// writeTrust is for how long after a reply an endpoint gets writes without a probe.
+	// writeTrust is how long after an endpoint's last reply the client sends it writes without
+	// probing it first.
 	writeTrust = time.Second
 	// suspectAfter is how long an attempt waits before its endpoint is probed.
 	suspectAfter = 500 * time.Millisecond
-	// leaveAfter is how long an endpoint has left to answer after another one has.
+	// leaveAfter is how much more time a suspect endpoint gets to answer after another endpoint has
+	// answered a probe.
 	leaveAfter = 750 * time.Millisecond
 )
 
-var errLeft = fmt.Errorf("it hangs or is not ready, and another endpoint answers: %w", context.DeadlineExceeded)
+var errLeft = fmt.Errorf("the endpoint hangs or is not ready, and another endpoint answers: %w", context.DeadlineExceeded)
 
-// chooseEndpoint returns the index of the endpoint for the next attempt: 0, unless the first one
-// fails a probe. It does not send r, so it is safe for every write.
+// chooseEndpoint returns the index of the endpoint for the next attempt. The index is 0 unless the
+// first endpoint fails a probe. chooseEndpoint sends only probes and never r itself, so it is safe
+// for any write.
 func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*url.URL) int {
 	if len(endpoints) == 1 {
 		return 0
@@ -39,8 +42,9 @@ func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*ur
 	return best
 }
 
-// attemptMonitored makes an attempt at the first of the endpoints. If that hangs, later calls begin
-// at another one, and with mayEnd this attempt ends as one without a reply.
+// attemptMonitored makes an attempt at endpoints[0] and watches whether that endpoint hangs. If it
+// does, later calls start at another endpoint. If mayEnd is true, this attempt is then also
+// cancelled, and fails like an attempt that got no reply.
 func (c *Client) attemptMonitored(ctx context.Context, r *request, endpoints []*url.URL, mayEnd bool) (*reply, *Error) {
 	if len(endpoints) == 1 {
 		return c.batcher.attemptShared(ctx, r, endpoints[0])
@@ -66,8 +70,9 @@ func (c *Client) attemptMonitored(ctx context.Context, r *request, endpoints []*
 	return c.batcher.attemptShared(ctx, r, endpoints[0])
 }
 
-// awaitHang returns true when the first endpoint serves nothing while another one answers, and
-// false when ctx ends. A slow reply alone is no reason: the node may be waiting for an election.
+// awaitHang returns true once endpoints[0] has stopped serving requests while another endpoint
+// answers. It returns false when ctx ends. One slow reply does not count as a hang, because the
+// node may be waiting for an election.
 func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 	for {
 		last := c.sender.probes.lastReply(endpoints[0])
@@ -83,19 +88,21 @@ func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 	}
 }
 
-// mayBeEndpointFailure reports whether a failure with this status may be due to the endpoint. With
-// 0 or 2xx the reply was missing or incomplete. A shard is full at every endpoint.
+// mayBeEndpointFailure reports whether a failure with this HTTP status may be the fault of the
+// endpoint, so that another endpoint could succeed. Status 0 or 2xx means that the reply was
+// missing or incomplete. Status 507 is excluded, because a full shard is full at every endpoint.
 func mayBeEndpointFailure(status int) bool {
 	return status == 0 || status/100 == 2 || status/100 == 5 && status != http.StatusInsufficientStorage
 }
 
-// leave avoids an endpoint, and has it probed before it is used again.
+// leave makes later calls start at another endpoint, and ensures that this endpoint is probed
+// before it is used again.
 func (c *Client) leave(endpoint *url.URL) {
 	c.sender.probes.forget(endpoint)
 	c.routes.avoid(endpoint)
 }
 
-// startingAt returns the endpoints in the same cyclic order, from the one at index first.
+// startingAt returns the endpoints rotated so that the endpoint at index first comes first.
 func startingAt(endpoints []*url.URL, first int) []*url.URL {
 	if first %= len(endpoints); first == 0 {
 		return endpoints

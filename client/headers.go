@@ -8,7 +8,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// parseExpiresAt reads the deadline of a key; the zero time: the header is missing or malformed.
+// parseExpiresAt returns the deadline of a key, or the zero time if the header is missing or
+// malformed.
 func parseExpiresAt(h http.Header) (deadline time.Time) {
 	if text := h.Get(wire.HeaderExpiresAt); text != "" {
 		deadline, _ = wire.ParseDeadline(text)
@@ -16,7 +17,7 @@ func parseExpiresAt(h http.Header) (deadline time.Time) {
 	return deadline
 }
 
-// parseExpiresIn reads how long a key still lives; 0: the header is missing.
+// parseExpiresIn returns the time until a key expires, or 0 if the header is missing.
 func parseExpiresIn(h http.Header) time.Duration {
 	ttl, err := time.ParseDuration(h.Get(wire.HeaderExpiresIn) + "s")
 	if err != nil {

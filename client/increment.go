@@ -10,15 +10,15 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Increment adds by, which may be negative, to the number that is the key's value, and returns the
-// sum. An absent key counts from 0. A present key keeps its expiry: TTL and ExpiresAt are for
-// one that is created.
-// Error.Code is wire.CodeNotANumber if the value is no whole number in decimal digits. The error
-// is ErrOutOfRange if the sum is beyond Min, Max or 64 bits. In both cases nothing was changed.
+// Increment adds by, which may be negative, to the number that is stored in key, and returns the
+// sum. An absent key counts as 0. TTL and ExpiresAt apply only if the key is created; an existing
+// key keeps its expiry. If the value is not a decimal integer, Error.Code is wire.CodeNotANumber.
+// If the sum would be below Min, above Max or outside int64, the error is ErrOutOfRange. In both
+// cases nothing is changed.
 //
-// Without an idempotency key, or Config.AutoIdempotency, it is not known after a lost connection
-// whether the number was incremented. With one the client repeats it, and gets the first sum.
-// Options: Min, Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// If the connection is lost, the outcome is unknown, unless the call has an idempotency key or
+// Config.AutoIdempotency is set. In that case the client retries, and gets the sum of the first
+// execution. Options: Min, Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Option) (sum int64, written Written, err error) {
 	const operation = "increment"
 	w := keyWrite{operation: operation, method: http.MethodPost, key: key, action: "/increment", query: url.Values{"by": {strconv.FormatInt(by, 10)}}, by: by, needsBody: true}
@@ -49,7 +49,7 @@ func (c *Client) SetExpiry(ctx context.Context, key string, ttl time.Duration, l
 	return c.setExpiry(ctx, key, func(o *options) { o.hasTTL, o.ttl = ttl != 0, ttl }, list)
 }
 
-// SetDeadline is SetExpiry with a time of the wall clock: see ExpiresAt.
+// SetDeadline is like SetExpiry, but makes the key expire at a wall-clock time; see ExpiresAt.
 func (c *Client) SetDeadline(ctx context.Context, key string, deadline time.Time, list ...Option) (Written, error) {
 	return c.setExpiry(ctx, key, ExpiresAt(deadline), list)
 }

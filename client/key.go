@@ -9,9 +9,9 @@ import (
 
 const keyPath = "/v1/kv/"
 
-// EscapeKey percent-encodes key, byte by byte, as one path segment: only letters, digits, '-', '_',
-// '~' and '.' stand for themselves. Keys made of dots only are encoded too, as proxies would take
-// them for "this" and "parent" directory.
+// EscapeKey percent-encodes key, byte by byte, as one path segment. Only letters, digits, '-', '_',
+// '~' and '.' are left unencoded. If a key consists only of dots, they are encoded too, because
+// proxies would interpret "." and ".." as the current and the parent directory.
 func EscapeKey(key string) string {
 	const hex = "0123456789ABCDEF"
 	dots := onlyDots(key)

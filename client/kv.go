@@ -14,27 +14,30 @@ type Item struct {
 	Key      string
 	Value    []byte
 	Revision uint64
-	// ExpiresIn is about how long the key still lives; 0: it does not expire.
+	// ExpiresIn is the approximate time until the key expires, or 0 if it does not expire.
 	ExpiresIn time.Duration
-	ExpiresAt time.Time    // its deadline; zero if it has none, or ExpiresIn is 0
+	ExpiresAt time.Time    // the key's deadline; zero if the key has a TTL instead, or ExpiresIn is 0
 	Receipt   wire.Receipt // zero in listings
-	IsPrefix  bool         // Key is a common prefix, and all else is zero: see ListOptions.Delimiter
+	IsPrefix  bool         // Key is a common prefix and the other fields are zero; see ListOptions.Delimiter
 }
 
 // Written is the result of a write.
 type Written struct {
-	Revision uint64 // of the key now; 0 after a delete
-	Created  bool   // the key was absent before; not known of increments
-	Replayed bool   // an earlier attempt under the same idempotency key did it; this is its reply
-	// ExpiresIn is how long the key lives; 0: it does not expire, or Replayed is set.
+	Revision uint64 // the key's new revision; 0 after a delete
+	Created  bool   // the key did not exist before; not reported for increments
+	Replayed bool   // an earlier attempt with the same idempotency key applied the write, and this is its stored reply
+	// ExpiresIn is the time until the key expires. It is 0 if the key does not expire, or if
+	// Replayed is set.
 	ExpiresIn time.Duration
-	ExpiresAt time.Time // its deadline; zero if it has none, or ExpiresIn is 0
+	ExpiresAt time.Time // the key's deadline; zero if the key has a TTL instead, or ExpiresIn is 0
 	Receipt   wire.Receipt
 }
 
-// Get reads a key. A key that is absent gives ErrNotFound, with outcome applied and a receipt.
-// Options: Consistency, MaxStale; IfChanged, which gives ErrNotModified if nothing did; IfRevision
-// and IfPresent, which give ErrPreconditionFailed. These are answers, too, of outcome applied.
+// Get reads a key. It returns ErrNotFound if the key is absent. Options: Consistency, MaxStale,
+// IfChanged, IfRevision, IfPresent. With IfChanged, Get returns ErrNotModified if the key is
+// unchanged. With IfRevision or IfPresent, it returns ErrPreconditionFailed if the condition is
+// false. All three errors are valid answers to the read, so they have the outcome applied and a
+// receipt.
 func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, error) {
 	const operation = "get"
 	if e := checkKey(operation, key); e != nil {
@@ -42,7 +45,7 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	}
 	o, query := c.optionsOf(list), url.Values{}
 	if o.condition == ifAbsent {
-		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get cannot depend on the key's absence: it tells it by ErrNotFound")
+		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get cannot depend on the key's absence: leave out IfAbsent, and check for ErrNotFound")
 	}
 	if o.hasExpiryOrBound() {
 		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get takes no TTL, ExpiresAt, Min or Max: they are for writes")
@@ -64,9 +67,9 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	return Item{Key: key, Value: reply.body, Revision: reply.revision, ExpiresIn: reply.expiresIn, ExpiresAt: reply.expiresAt, Receipt: reply.receipt}, nil
 }
 
-// Put stores a value, whether or not the key is there. Without TTL or ExpiresAt the key does not
-// expire, also if it did before.
-// Options: TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// Put stores a value, whether or not the key exists. Without TTL or ExpiresAt the key does not
+// expire, even if it had an expiry before. Options: TTL, ExpiresAt, IfRevision, IfPresent,
+// IfAbsent, IdempotencyKey.
 func (c *Client) Put(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "put", http.MethodPut, key, value, list)
 }
@@ -83,14 +86,15 @@ func (c *Client) Update(ctx context.Context, key string, value []byte, list ...O
 	return c.write(ctx, "update", http.MethodPut, key, value, with(list, IfPresent()))
 }
 
-// CompareAndSet replaces the value if the key is at revision, else it gives ErrPreconditionFailed,
-// whose Error.Problem.Revision is the present one. Options: TTL, ExpiresAt, IdempotencyKey.
+// CompareAndSet replaces the value if the key is at the given revision. Otherwise it returns
+// ErrPreconditionFailed, with the key's current revision in Error.Problem.Revision. Options: TTL,
+// ExpiresAt, IdempotencyKey.
 func (c *Client) CompareAndSet(ctx context.Context, key string, value []byte, revision uint64, list ...Option) (Written, error) {
 	return c.write(ctx, "compare-and-set", http.MethodPut, key, value, with(list, IfRevision(revision)))
 }
 
-// Delete removes a key. An absent one gives ErrNotFound. Options: IfRevision, IfPresent,
-// IdempotencyKey.
+// Delete removes a key. It returns ErrNotFound if the key is absent. Options: IfRevision,
+// IfPresent, IdempotencyKey.
 func (c *Client) Delete(ctx context.Context, key string, list ...Option) (Written, error) {
 	return c.write(ctx, "delete", http.MethodDelete, key, nil, list)
 }
@@ -104,11 +108,11 @@ type keyWrite struct {
 	operation string // for errors
 	method    string
 	key       string
-	action    string // of a POST: what stands behind the key in the path, such as "/increment"
+	action    string // for a POST, the part of the path after the key, such as "/increment"
 	query     url.Values
 	value     []byte
-	by        int64 // of an increment
-	needsBody bool  // see request
+	by        int64 // the amount that an increment adds
+	needsBody bool  // see request.needsBody
 }
 
 func (c *Client) write(ctx context.Context, operation, method, key string, value []byte, list []Option) (Written, error) {
@@ -138,7 +142,8 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 		Replayed: reply.replayed, Receipt: reply.receipt}, nil
 }
 
-// line returns the write as a line of a batch; one without Op if it must go alone.
+// line returns the write as a line of a batch. The line's Op is empty if the write cannot be
+// batched.
 func (w keyWrite) line(o options) wire.BatchOperation {
 	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, Min: o.min, Max: o.max, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
 		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}

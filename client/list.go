@@ -23,27 +23,31 @@ var errCut = errors.New("the stream ended without its last line")
 
 // ListOptions choose what List yields. The zero value is all keys, with their values.
 type ListOptions struct {
-	Prefix   string // only keys that begin so; a token needs the right for it
-	Start    string // only keys from this one on, also with Reverse
-	End      string // only keys below this one, also with Reverse; "": no bound
+	Prefix   string // only keys with this prefix; a token must be allowed to read the whole prefix
+	Start    string // only keys >= Start, even with Reverse
+	End      string // only keys < End, even with Reverse; "" means no upper bound
 	Reverse  bool   // the greatest key first
 	KeysOnly bool   // without values
-	// Keys that have Delimiter after Prefix come as one Item with IsPrefix. Its Key ends with the
-	// first such delimiter.
+	// Delimiter groups keys like directories. Keys that contain Delimiter after Prefix are cut off
+	// after the first such delimiter. Each distinct result is yielded once, as an Item with
+	// IsPrefix set.
 	Delimiter string
-	Limit     int // at most so many items in all; 0: no limit
+	Limit     int // the maximum total number of items; 0 means no limit
 	PageSize  int // items per request, at most wire.MaxListLimit; 0: 1000
-	// Snapshot reads all shards at one moment, in one request. List then keeps the whole reply in
-	// memory, and yields either all items or an error: ErrTooLarge for more than wire.MaxListLimit.
-	// Without it each shard and each page is read at its own moment.
+	// Snapshot reads all shards at the same moment, in one request. List then buffers the whole
+	// reply in memory, and yields either all items or an error. The error is ErrTooLarge if there
+	// are more than wire.MaxListLimit items. Without Snapshot, different shards and pages are read
+	// at different moments.
 	Snapshot bool
-	// "": the client's default, or with Snapshot wire.Linearizable
+	// Consistency is the consistency of the listing. "" means Config.Consistency, or
+	// wire.Linearizable if Snapshot is set.
 	Consistency wire.Consistency
 	MaxStale    time.Duration // for wire.Bounded
 }
 
-// List yields keys with their values, in the order of the keys' bytes. It fetches page after page,
-// and continues a page that breaks off. It ends after an error, which is an *Error.
+// List yields keys and their values, in the byte order of the keys. It fetches one page after
+// another, and resumes a page if its reply is interrupted. The iteration ends after an error, which
+// is an *Error.
 func (c *Client) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		l := lister{c: c, options: o, yield: yield, left: o.Limit}
@@ -57,8 +61,8 @@ func (c *Client) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error]
 	}
 }
 
-// Count returns the number of keys that Prefix, Start and End select, and fetches none. With Limit,
-// Reverse, KeysOnly or Delimiter it fails with ErrInvalidRequest.
+// Count returns the number of keys that Prefix, Start and End select, without fetching the keys. It
+// fails with ErrInvalidRequest if Limit, Reverse, KeysOnly or Delimiter is set.
 func (c *Client) Count(ctx context.Context, o ListOptions) (int, error) {
 	query := url.Values{"count": {"true"}}
 	if o.Limit > 0 {
@@ -79,7 +83,7 @@ func (c *Client) Count(ctx context.Context, o ListOptions) (int, error) {
 	return end.Count, nil
 }
 
-// request adds the options to a query, except for the limit.
+// request builds a listing request from query and the options. The caller sets the limit in query.
 func (o ListOptions) request(c *Client, operation string, query url.Values) (*request, *Error) {
 	for name, text := range map[string]string{"prefix": o.Prefix, "start": o.Start, "end": o.End, "delimiter": o.Delimiter} {
 		if text != "" {
@@ -105,11 +109,11 @@ type lister struct {
 	c        *Client
 	options  ListOptions
 	yield    func(Item, error) bool
-	left     int                // with a limit: how many more
-	cursor   string             // of the page being read
-	next     string             // cursor after it
+	left     int                // the number of items still to yield, if there is a limit
+	cursor   string             // the cursor of the page being read
+	next     string             // the cursor of the next page
 	last     string             // last key yielded
-	progress *watchdog.Watchdog // over all attempts at a page
+	progress *watchdog.Watchdog // enforces Config.Timeout across all attempts to read one page
 	stopped  bool
 }
 
@@ -130,7 +134,8 @@ func (l *lister) run(ctx context.Context) error {
 	}
 }
 
-// runSnapshot reads one page. Each attempt begins anew, as it is of another moment.
+// runSnapshot reads a snapshot listing, which is a single page. A retry discards the items of the
+// earlier attempt, because it reads the data at a different moment.
 func (l *lister) runSnapshot(ctx context.Context) error {
 	l.options.PageSize = wire.MaxListLimit
 	r, refused := l.page()
@@ -157,7 +162,7 @@ func (l *lister) runSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// readPage reads a whole reply. It fails unless that is complete.
+// readPage reads a whole listing reply. It returns an error if the reply is incomplete.
 func readPage(body io.Reader, silence *watchdog.Watchdog) (items []Item, end wire.End, err error) {
 	err = eachLine(body, silence, func(line []byte) (isEnd bool, err error) {
 		if end, isEnd, err = parseEnd(line); isEnd {
@@ -178,8 +183,8 @@ func parseItem(line []byte) (Item, error) {
 	return Item{Key: string(e.Key), Value: e.Value, Revision: e.Revision, ExpiresIn: wire.TimeLeft(e.TTL, e.ExpiresAt), ExpiresAt: e.ExpiresAt, IsPrefix: e.Kind == wire.CommonPrefix}, nil
 }
 
-// fetch reads one page. Config.Timeout begins anew whenever a key has arrived, since a long listing
-// may take longer.
+// fetch reads one page. Config.Timeout restarts whenever a key arrives, because a long page may
+// take longer than the timeout.
 func (l *lister) fetch(ctx context.Context, r *request) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -213,8 +218,8 @@ func (l *lister) consume(response *http.Response, silence *watchdog.Watchdog) er
 	return eachLine(response.Body, silence, func(line []byte) (bool, error) {
 		end, isEnd, err := parseEnd(line)
 		if isEnd && end.Count > 0 && end.Cursor != "" {
-			// also where the server had to stop early: what came is without gaps, and the next page
-			// goes on
+			// Ignore the error if the server stopped early but sent some keys and a cursor. The
+			// keys that arrived have no gaps, and the next page continues after them.
 			err = nil
 		}
 		if err != nil || isEnd {
@@ -226,7 +231,7 @@ func (l *lister) consume(response *http.Response, silence *watchdog.Watchdog) er
 			return false, err
 		}
 		l.last = item.Key
-		silence.Stop() // the caller may take its time
+		silence.Stop() // time spent in the caller's loop body does not count toward the timeouts
 		l.progress.Stop()
 		more := l.yield(item, nil)
 		silence.Start()
@@ -244,7 +249,8 @@ func (l *lister) hasYielded(key string) bool {
 	return key <= l.last
 }
 
-// eachLine calls f for each line until it says done. A stream that ends before is an error.
+// eachLine calls f for each line until f returns done or an error. It is an error if the stream
+// ends before that.
 func eachLine(body io.Reader, silence *watchdog.Watchdog, f func(line []byte) (done bool, err error)) error {
 	scanner := bufio.NewScanner(body)
 	scanner.Buffer(make([]byte, 32<<10), wire.MaxLineBytes)
@@ -261,17 +267,18 @@ func eachLine(body io.Reader, silence *watchdog.Watchdog, f func(line []byte) (d
 	return errCut
 }
 
-// parseEnd recognises the last line of a stream. If that line has a problem, it is the error.
+// parseEnd reports whether line is the final line of a stream (wire.End), and parses it. It returns
+// an error if the final line says that the stream is incomplete.
 func parseEnd(line []byte) (wire.End, bool, error) {
 	var end struct {
 		wire.End
 		Complete *bool `json:"complete"`
 	}
-	if !bytes.Contains(line, []byte(`"complete"`)) { // a cheap test that no last line fails
+	if !bytes.Contains(line, []byte(`"complete"`)) { // a cheap filter: every final line contains this text
 		return wire.End{}, false, nil
 	}
 	if err := json.Unmarshal(line, &end); err != nil || end.Complete == nil {
-		return wire.End{}, false, nil // some key or value of that name: the caller parses it
+		return wire.End{}, false, nil // an ordinary item whose key or value is "complete"; the caller parses it
 	}
 	end.End.Complete = *end.Complete
 	if end.End.Complete {

@@ -11,8 +11,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Option changes one call. A call is refused if it cannot keep a condition, expiry or bound that it
-// is given. It takes one condition, or IfRevision together with IfPresent.
+// Option modifies one call. A call fails if it is given a condition, expiry or bound that it does
+// not support, instead of ignoring the option. A call takes at most one condition, except that
+// IfRevision may be combined with IfPresent.
 type Option func(*options)
 
 type options struct {
@@ -38,10 +39,11 @@ const (
 	ifPresent
 	ifRevision
 	ifChanged
-	conflicting // several were given
+	conflicting // the call was given conditions that exclude each other
 )
 
-// withCondition adds a condition to those of earlier options. ifRevision includes ifPresent.
+// withCondition returns an option that combines c with the conditions of earlier options.
+// ifRevision implies ifPresent; any other pair of different conditions is a conflict.
 func withCondition(c condition, revision uint64) Option {
 	return func(o *options) {
 		switch {
@@ -66,24 +68,31 @@ func IfAbsent() Option { return withCondition(ifAbsent, 0) }
 // IfChanged makes a Get return ErrNotModified instead of the value if the key is still at revision.
 func IfChanged(revision uint64) Option { return withCondition(ifChanged, revision) }
 
-// IdempotencyKey makes a write run at most once, however often it is sent within ten minutes (two
-// under heavy load). A key has 1 to 255 visible ASCII characters, and must be unique to this write.
-// An earlier call may have used it. So if the cluster is busy, full or not reached, the outcome is
-// unknown: see OnlyThisCall.
+// IdempotencyKey makes a write execute at most once, no matter how often it is sent within ten
+// minutes (two minutes under heavy load). An idempotency key has 1 to 255 visible ASCII characters,
+// and must be unique to this write.
+//
+// The client has to assume that an earlier call may have used the same idempotency key and applied
+// the write. So if the cluster is busy, full or unreachable, the outcome is unknown instead of
+// not-applied. OnlyThisCall turns this assumption off.
 func IdempotencyKey(key string) Option {
 	return func(o *options) { o.idempotencyKey, o.emptyIdempotencyKey = key, key == "" }
 }
 
-// OnlyThisCall makes the outcome that of this call, whatever earlier calls with the same
-// idempotency key did. Use it with a new key, or if you keep their outcomes yourself.
+// OnlyThisCall makes the reported outcome describe only this call, ignoring any earlier calls with
+// the same idempotency key. Use it if the idempotency key is new, or if you track the outcomes of
+// earlier calls yourself.
 func OnlyThisCall() Option { return func(o *options) { o.onlyThisCall = true } }
 
-// Once is IdempotencyKey with a new random key: Config.AutoIdempotency for one call.
+// Once gives a write a new random idempotency key. It has the effect of Config.AutoIdempotency on a
+// single call.
 func Once() Option {
 	return func(o *options) { o.idempotencyKey, o.onlyThisCall = NewIdempotencyKey(), true }
 }
 
-// withEarlierCalls completes the error of a write that was made with these options.
+// withEarlierCalls adds the idempotency key to the error of a write. If the write failed before a
+// server looked up the idempotency key, an earlier call may have applied the write, so the outcome
+// becomes unknown (unless OnlyThisCall is set).
 func (o options) withEarlierCalls(failure *Error) *Error {
 	failure.IdempotencyKey = o.idempotencyKey
 	if o.idempotencyKey != "" && !o.onlyThisCall && failure.Outcome == wire.NotApplied && (failure.Status == 0 || failure.Code.IsTemporary()) {
@@ -93,16 +102,17 @@ func (o options) withEarlierCalls(failure *Error) *Error {
 	return failure
 }
 
-// TTL makes a write store a key that is deleted after d, from wire.MinTTL to wire.MaxTTL. It is
-// never deleted early, but time in which the cluster is down may not count: use it for locks. An
-// Increment uses it only if it creates the key.
+// TTL makes the written key expire after d, which must be between wire.MinTTL and wire.MaxTTL. The
+// key never expires early, which makes TTL the right choice for locks. It may expire late, because
+// time during which the cluster is down may not count. Increment applies the TTL only if it creates
+// the key.
 func TTL(d time.Duration) Option { return func(o *options) { o.hasTTL, o.ttl = true, d } }
 
-// ExpiresAt makes a write store a key that is absent from deadline on, by the wall clock of its
-// shard's leader, also if the cluster was down: use it for sessions and codes. The deadline is
-// rounded down to whole ms. If it has passed, the write is applied and the key expires at once.
-// The zero time is refused, and so is ExpiresAt together with TTL. An Increment uses it only if it
-// creates the key.
+// ExpiresAt makes the written key expire at deadline, according to the wall clock of its shard's
+// leader, even if the cluster was down in between. Use it for sessions and one-time codes. The
+// deadline is rounded down to whole milliseconds. If it has already passed, the write is applied
+// and the key expires at once. The zero time is an error, and so is combining ExpiresAt with TTL.
+// Increment applies the deadline only if it creates the key.
 func ExpiresAt(deadline time.Time) Option {
 	return func(o *options) { o.hasDeadline, o.deadline = true, deadline }
 }
@@ -121,7 +131,7 @@ func MaxStale(d time.Duration) Option {
 	return func(o *options) { o.consistency, o.maxStale = wire.Bounded, d }
 }
 
-// NewIdempotencyKey makes a random key of 32 characters.
+// NewIdempotencyKey returns a random idempotency key of 32 characters.
 func NewIdempotencyKey() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
@@ -155,19 +165,20 @@ func (o options) hasExpiryOrBound() bool {
 	return o.hasTTL || o.hasDeadline || o.min != nil || o.max != nil
 }
 
-// checkForSeveralKeys refuses the options that belong to one key.
+// checkForSeveralKeys rejects the options that apply only to a single key. Batches and transactions
+// call it.
 func (o options) checkForSeveralKeys(operation string) *Error {
 	if o.condition != always || o.hasExpiryOrBound() {
-		return refuse(operation, "", wire.CodeInvalidRequest, "it takes no condition, expiry or bound as an option: put them into its operations or comparisons")
+		return refuse(operation, "", wire.CodeInvalidRequest, "this call takes no condition, expiry or bound as an option: put them into its operations or comparisons")
 	}
 	return nil
 }
 
-// checkCondition refuses conflicting conditions, and revision 0, which no key has: it is mostly the
-// revision of a failed read.
+// checkCondition rejects conflicting conditions and revision 0. No key has revision 0; that value
+// usually comes from the zero Item of a failed read.
 func (o options) checkCondition(operation, key string) *Error {
 	if o.condition == conflicting {
-		return refuse(operation, key, wire.CodeInvalidRequest, "its conditions exclude each other: give one (Create, Update and CompareAndSet have their own)")
+		return refuse(operation, key, wire.CodeInvalidRequest, "the conditions exclude each other: give only one (Create, Update and CompareAndSet already include a condition)")
 	}
 	if o.revision == 0 && (o.condition == ifRevision || o.condition == ifChanged) {
 		return refuse(operation, key, wire.CodeInvalidRequest, "revision 0 is no revision: for a key that must not be there use IfAbsent")
@@ -184,8 +195,9 @@ func (o options) checkIdempotencyKey(operation, key string) *Error {
 	return checkIdempotencyKey(operation, key, o.idempotencyKey)
 }
 
-// checkExpiry refuses an expiry that the servers would refuse. 0 is often the rest of a time that
-// is over: such a key must not live for ever.
+// checkExpiry rejects an expiry that the servers would reject. A TTL of 0 is an error and does not
+// mean "no expiry", because it often is the remaining time of something that has already run out.
+// Such a key must not live forever.
 func (o options) checkExpiry(operation, key string) *Error {
 	if o.hasTTL && o.hasDeadline {
 		return refuse(operation, key, wire.CodeInvalidRequest, "TTL and ExpiresAt exclude each other: give one")

@@ -9,16 +9,17 @@ import (
 	"time"
 )
 
-// probeStagger is how long an endpoint may take for a probe before the next one is probed, too. It
-// is the delay between connection attempts in RFC 8305 (Happy Eyeballs).
+// probeStagger is how long the prober waits for one endpoint before it also probes the next. The
+// value is the delay between connection attempts in RFC 8305 (Happy Eyeballs).
 const probeStagger = 250 * time.Millisecond
 
-// prober finds out which endpoints serve. All calls share one probe for each endpoint.
+// prober finds out which endpoints are working. At most one probe runs for each endpoint, and all
+// calls share its result.
 type prober struct {
-	ask func(*url.URL) (status int) // 0: no reply; it must end by itself
+	ask func(*url.URL) (status int) // sends one probe and returns the HTTP status, or 0 without a reply; it must have its own timeout
 
-	mu      sync.Mutex           // guards the rest, and the results of probes
-	replied map[string]time.Time // by host:port: the last reply that showed that it serves
+	mu      sync.Mutex           // guards the fields below and the results of probes
+	replied map[string]time.Time // for each host:port, the time of the last reply that showed the endpoint to be working
 	running map[string]*probe    // by host:port
 	news    chan struct{}        // closed and replaced when a probe ends
 }
@@ -33,8 +34,8 @@ func newProber(ask func(*url.URL) int) *prober {
 	return &prober{ask: ask, replied: map[string]time.Time{}, running: map[string]*probe{}, news: make(chan struct{})}
 }
 
-// serves reports whether a status shows a working endpoint. 4xx does: a token or a proxy may not
-// allow health checks.
+// serves reports whether an HTTP status shows that an endpoint is working. A 4xx status counts as
+// working, because a token or a proxy may forbid health checks.
 func serves(status int) bool { return status != 0 && status < http.StatusInternalServerError }
 
 func (p *prober) noteReply(endpoint *url.URL, status int) {
@@ -45,7 +46,8 @@ func (p *prober) noteReply(endpoint *url.URL, status int) {
 	}
 }
 
-// lastReply is when the endpoint last showed that it serves; zero if it has not since forget.
+// lastReply returns the time of the last reply that showed the endpoint to be working. It returns
+// the zero time if there has been no such reply since the last call of forget.
 func (p *prober) lastReply(endpoint *url.URL) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -58,8 +60,9 @@ func (p *prober) forget(endpoint *url.URL) {
 	delete(p.replied, endpoint.Host)
 }
 
-// best probes the endpoints in order. It returns the index of the first one that is ready, or else
-// of one that replies at all. It returns 0 if none does, or when ctx ends.
+// best probes the endpoints in order. It returns the index of the first endpoint that is ready or,
+// if none is ready, of an endpoint that replied at all. It returns 0 if no endpoint replies, or
+// when ctx ends.
 func (p *prober) best(ctx context.Context, endpoints []*url.URL) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -84,7 +87,8 @@ func (p *prober) best(ctx context.Context, endpoints []*url.URL) int {
 	return 0
 }
 
-// awaitNews releases mu until a probe or ctx ends, or until the timeout.
+// awaitNews waits until a probe ends, ctx ends or the timeout fires. The caller holds mu, which is
+// released during the wait.
 func (p *prober) awaitNews(ctx context.Context, timeout <-chan time.Time) {
 	news := p.news
 	p.mu.Unlock()

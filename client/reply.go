@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// newReply reads the headers of a reply 2xx.
+// newReply builds a reply from the headers of a 2xx response.
 func newReply(response *http.Response) *reply {
 	h := response.Header
 	revision, _ := parseETag(h.Get("ETag"))
@@ -24,13 +24,14 @@ func newReply(response *http.Response) *reply {
 		expiresIn: parseExpiresIn(h), expiresAt: parseExpiresAt(h), replayed: h.Get(wire.HeaderReplayed) == "true"}
 }
 
-// problem reads an error reply. A write counts as not applied only if the server says so, or for
-// statuses that servers and proxies send before they pass a request on.
+// problem converts an error reply into an *Error. A write counts as not applied only if the server
+// says so, or if the status is one that servers and proxies send before they execute or forward a
+// request.
 func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 	e := &Error{Operation: r.operation, Key: r.key, write: r.write, Status: response.StatusCode, Receipt: wire.ParseReceipt(response.Header), endpoint: endpoint.Host}
 	said := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxProblem))
-	if err != nil { // the code is lost, so another attempt has to get it
+	if err != nil { // the problem code did not arrive, so treat this as a missing reply, which allows a retry
 		e = r.noReply(err, endpoint, true)
 		if r.outcome(said, response.StatusCode) == wire.NotApplied {
 			e.Outcome, e.Code = wire.NotApplied, ""
@@ -57,8 +58,10 @@ func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 	return e
 }
 
-// ofAttempt turns the outcome in a reply into that of its attempt alone. The server does not know
-// whether there were earlier ones, but the client does. problem may be nil.
+// ofAttempt converts the outcome in a reply into the outcome of that attempt alone. If a write has
+// an idempotency key, the server reports a temporary refusal as unknown, because it cannot tell
+// whether an earlier attempt was applied. The refused attempt itself was not applied, and the
+// client tracks earlier attempts on its own. problem may be nil.
 func ofAttempt(said wire.Outcome, problem *wire.Problem) wire.Outcome {
 	if said == wire.Unknown && problem != nil && problem.Outcome == said && problem.Code.IsTemporary() {
 		return wire.NotApplied
@@ -66,10 +69,11 @@ func ofAttempt(said wire.Outcome, problem *wire.Problem) wire.Outcome {
 	return said
 }
 
-// outcome of an attempt that got an error reply with status, whose outcome header says said.
+// outcome returns the outcome of an attempt that got an error reply. said is the outcome that the
+// reply states, and status is its HTTP status.
 func (r *request) outcome(said wire.Outcome, status int) wire.Outcome {
 	switch {
-	case !r.write && said == wire.Applied: // the read was answered: there is no such key
+	case !r.write && said == wire.Applied: // the read was answered, for example with "not found"
 		return wire.Applied
 	case !r.write, said == wire.NotApplied, !said.Valid() && refusedUnread(status):
 		return wire.NotApplied
@@ -94,7 +98,7 @@ func firstLine(b []byte) string {
 	return line
 }
 
-// cause returns the cause of ctx's end instead of the "context canceled" that it led to.
+// cause replaces a generic context.Canceled error with the reason why ctx was cancelled.
 func cause(ctx context.Context, err error) error {
 	if c := context.Cause(ctx); c != nil && errors.Is(err, context.Canceled) {
 		return c
@@ -115,7 +119,7 @@ func readBody(response *http.Response, silence *watchdog.Watchdog) ([]byte, erro
 	return body, err
 }
 
-// watchedReader reports progress to the watchdog.
+// watchedReader restarts the watchdog's timeout whenever data arrives.
 type watchedReader struct {
 	io.Reader
 	silence *watchdog.Watchdog

@@ -16,30 +16,33 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// keyProofTime is how long after the first attempt a reply under the same idempotency key still
-// proves the outcome of that attempt. The servers keep a key for at least two minutes under any
-// load; the rest allows for clocks that differ.
+// keyProofTime is how long after the first attempt the client can rely on the servers to remember
+// an idempotency key. Within this time, a reply to a retry also proves the outcome of the first
+// attempt. The servers keep an idempotency key for at least two minutes under any load; the margin
+// allows for clock drift.
 const keyProofTime = 100 * time.Second
 
-// wrongClusterRounds is how often each endpoint is tried while all lead to another cluster. A load
-// balancer may have only one such server.
+// wrongClusterRounds is how many times each endpoint is tried while all attempts reach the wrong
+// cluster. One round is not enough, because behind a load balancer only a single server may belong
+// to the wrong cluster.
 const wrongClusterRounds = 2
 
-// do sends r until it has a definite answer, may not be sent again, or Config.Timeout is over.
+// do sends r until there is a definite answer, a retry is no longer safe, or Config.Timeout has
+// passed.
 func (c *Client) do(ctx context.Context, r *request) (*reply, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	return c.doUnbounded(ctx, r)
 }
 
-// doUnbounded is do without Config.Timeout: only ctx and the retry policy bound it. It tries the
-// endpoints in turn, the best one first.
+// doUnbounded is like do, but is limited only by ctx and the retry policy, not by Config.Timeout.
+// It tries the endpoints in turn, starting with the best.
 func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 	past := &attempts{request: r, policy: c.config.Retry, start: time.Now()}
 	var endpoints []*url.URL
-	untried, triedAll := 0, false // of this round; in any round
+	untried, triedAll := 0, false // endpoints left in this round; whether any round has tried them all
 	for n := 0; ; n++ {
-		if untried <= 0 { // by now another may be the best
+		if untried <= 0 { // start a new round; the best endpoint may have changed
 			endpoints = c.routes.candidates(ctx, r)
 			untried = len(endpoints)
 		} else {
@@ -63,7 +66,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 		failure.Attempts = n + 1
 		c.routes.failed(failure)
 		if mayBeEndpointFailure(failure.Status) && hadTime && ctx.Err() != context.Canceled {
-			c.routes.avoid(endpoint) // or calls with a short deadline would never get to another one
+			c.routes.avoid(endpoint) // otherwise calls with a short deadline would never reach another endpoint
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
 			failure: failure, took: time.Since(begun), otherNext: len(endpoints) > 1, triedAll: triedAll, endpoints: len(endpoints),
@@ -74,15 +77,15 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 	}
 }
 
-// attempts is what the attempts at an operation have shown so far.
+// attempts summarizes the failed attempts of one operation.
 type attempts struct {
 	request       *request
 	policy        RetryPolicy
 	start         time.Time
-	mayBeApplied  bool   // one of them may have taken effect
-	foundListener bool   // one of them found a listener, or an address that is only silent
-	wrongClusters int    // how many in a row have reached another cluster, or an untrusted one
-	reason        *Error // the last one that a server gave a reason for
+	mayBeApplied  bool   // some attempt may have taken effect
+	foundListener bool   // some attempt failed for a reason other than a refused connection or an unknown host name
+	wrongClusters int    // the number of consecutive attempts that reached the wrong cluster or an untrusted server
+	reason        *Error // the last failure that came with a problem body from a server
 }
 
 // failedAttempt is the attempt that has just failed.
@@ -90,15 +93,15 @@ type failedAttempt struct {
 	failure   *Error
 	took      time.Duration
 	otherNext bool // the next attempt would go to another endpoint
-	endpoints int  // how many are tried in turn
-	triedAll  bool // no endpoint is left that was not tried
+	endpoints int  // the number of endpoints that are tried in turn
+	triedAll  bool // every endpoint has been tried at least once
 }
 
-// prepareRetry decides what follows a failed attempt. If another one may follow, it waits until
-// that is due and returns nil. Otherwise it returns the error of the operation.
+// prepareRetry decides what to do after a failed attempt. If a retry is allowed, it waits for the
+// backoff and returns nil. Otherwise it returns the final error of the operation.
 func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error {
 	failure := last.failure
-	proved := s.provedBy(failure) // before record, which counts this attempt among the earlier ones
+	proved := s.provedBy(failure) // must come before record, which adds this attempt to the earlier attempts
 	s.record(failure)
 	again := s.mayRepeat(failure) && failure.Attempts != s.policy.MaxAttempts
 	wait := s.policy.wait(failure.Attempts-1, failure, last.otherNext)
@@ -109,7 +112,7 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 		again = false
 	}
 	failure = failure.withReason(s.reason)
-	var needed time.Duration // for the next attempt: see sleep
+	var needed time.Duration // the expected duration of the next attempt; see sleep
 	if failure.Problem != nil {
 		s.reason = failure
 		if s.request.write || !last.otherNext {
@@ -128,8 +131,9 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 	return nil
 }
 
-// longestOverloadWait bounds the Retry-After of an overloaded node, which may be many seconds. The
-// next endpoint may be idle, and a call should use its time for one more attempt.
+// longestOverloadWait returns an upper limit for the wait after an "overloaded" reply, whose
+// Retry-After may be many seconds. The wait is short if an untried endpoint is next, because that
+// endpoint may be idle. Otherwise the limit leaves time for one more attempt before the deadline.
 func longestOverloadWait(ctx context.Context, last failedAttempt) time.Duration {
 	if last.otherNext && !last.triedAll {
 		return time.Second
@@ -140,14 +144,17 @@ func longestOverloadWait(ctx context.Context, last failedAttempt) time.Duration 
 	return math.MaxInt64
 }
 
-// provedBy reports whether failure tells the outcome of all attempts: either no earlier one can
-// have been applied, or the server's answer covers them.
+// provedBy reports whether failure determines the outcome of all attempts so far. That is the case
+// if no earlier attempt can have been applied, or if the server's answer also covers the earlier
+// attempts.
 func (s *attempts) provedBy(failure *Error) bool {
 	return !s.mayBeApplied || (s.request.keyProves(failure) && time.Since(s.start) < keyProofTime)
 }
 
 func (s *attempts) record(failure *Error) {
-	// A watch has no timeout after which it would report a certificate.
+	// For a long stream, count an untrusted certificate like a wrong cluster, so that the retries
+	// stop. A watch has no timeout, so it would otherwise retry forever and never report the
+	// certificate error.
 	if failure.Code == wire.CodeWrongCluster || s.request.longReply && isUntrusted(failure) {
 		s.wrongClusters++
 	} else {
@@ -162,22 +169,25 @@ func (s *attempts) record(failure *Error) {
 	}
 }
 
-// mayRepeat reports whether another attempt after failure is safe and may help. Once an attempt may
-// have been applied, it is safe only as long as the servers certainly keep the idempotency key.
+// mayRepeat reports whether a retry after failure is safe and may succeed. Once an attempt may have
+// been applied, a retry is safe only as long as the servers are certain to remember the idempotency
+// key.
 func (s *attempts) mayRepeat(failure *Error) bool {
 	keyHolds := !s.mayBeApplied || time.Since(s.start) < keyProofTime
 	return keyHolds && s.request.repeatableAfter(failure, s.mayBeApplied) && !errors.Is(failure.Err, http.ErrSchemeMismatch)
 }
 
-// unreachable reports whether, after the next wait, no endpoint will have had a listener for
-// UnreachableTimeout. A timeout of 0 means never.
+// unreachable reports whether the operation should give up because no attempt has found a listening
+// server, and RetryPolicy.UnreachableTimeout would pass during the next wait. It is always false if
+// that timeout is 0.
 func (s *attempts) unreachable(wait time.Duration) bool {
 	timeout := s.policy.UnreachableTimeout
 	return timeout > 0 && !s.foundListener && time.Since(s.start)+wait > timeout
 }
 
-// finalOutcome turns the error of the last attempt into that of the operation. With proved it tells
-// the outcome of all attempts. Otherwise an earlier attempt may have been applied.
+// finalOutcome converts the error of the last attempt into the error of the whole operation. If
+// proved is true, the last error holds for all attempts. Otherwise an earlier attempt may have been
+// applied, so the outcome becomes unknown.
 func finalOutcome(failure *Error, proved bool) *Error {
 	if failure.Outcome == wire.Unknown || proved {
 		return failure
@@ -187,8 +197,9 @@ func finalOutcome(failure *Error, proved bool) *Error {
 	return failure
 }
 
-// withReason replaces an error that has no reply by the last one that had a reason from a server:
-// "no leader" tells more than "timeout". told may be nil.
+// withReason improves an error that has no reply by using told, the last error that a server sent,
+// because "no leader" is more informative than "timeout". It never hides an unknown outcome. told
+// may be nil.
 func (e *Error) withReason(told *Error) *Error {
 	switch {
 	case e.Status != 0 || told == nil:
@@ -204,11 +215,11 @@ func (e *Error) withReason(told *Error) *Error {
 	return e
 }
 
-// keyProves reports whether e tells the outcome of earlier attempts, too. Under an idempotency key
-// the servers record the definite answer to the first execution, and repeat it. Refusals before the
-// execution (429, 503) are not recorded.
+// keyProves reports whether e also determines the outcome of earlier attempts. For a write with an
+// idempotency key, the servers record the result of the first execution and return it to every
+// retry. They do not record refusals that come before the execution, such as 429 and 503.
 func (r *request) keyProves(e *Error) bool {
-	if r.operation == transactionOperation { // several shards refuse it without a record
+	if r.operation == transactionOperation { // a transaction across shards can be refused without a record under its idempotency key
 		return r.idempotencyKey != "" && e.Code == wire.CodeIdempotencyMismatch
 	}
 	return r.idempotencyKey != "" && recorded(e.Code)
@@ -222,13 +233,13 @@ func recorded(code wire.Code) bool {
 	return false
 }
 
-// repeatableAfter reports whether the request may be sent again after e, and whether that may help.
-// mayBeApplied says that an attempt may have been applied, the last one included.
+// repeatableAfter reports whether sending the request again after e is safe and may succeed.
+// mayBeApplied is true if any attempt, including the last one, may have been applied.
 func (r *request) repeatableAfter(e *Error, mayBeApplied bool) bool {
 	if r.write && mayBeApplied && !r.repeatable {
 		return false
 	}
-	if e.Status == 0 || e.Status/100 == 2 { // no reply, or a cut one
+	if e.Status == 0 || e.Status/100 == 2 { // the reply was missing or truncated
 		return e.Err != errNotKvorum && !errors.Is(e.Err, ErrClosed)
 	}
 	if e.Code == wire.CodeTransactionConflict {
@@ -243,9 +254,9 @@ func (r *request) repeatableAfter(e *Error, mayBeApplied bool) bool {
 	return false
 }
 
-// wait is the time before the next attempt after attempt n, counted from 0. It is at least the
-// server's Retry-After, except if the next attempt goes to another node and only this one is
-// affected.
+// wait returns the backoff after attempt n, counted from 0. The backoff is at least the server's
+// Retry-After, unless the next attempt goes to another node and the error concerns only the node
+// that sent it.
 func (p RetryPolicy) wait(n int, e *Error, otherNode bool) time.Duration {
 	d := p.Max
 	if n < 30 && p.Base<<n > 0 {
@@ -272,17 +283,19 @@ func isUntrusted(e *Error) bool {
 	return errors.As(e.Err, new(x509.UnknownAuthorityError)) || errors.As(e.Err, new(x509.HostnameError))
 }
 
-// noListener reports whether the address certainly has no listener now. An address that does not
-// answer may have one.
+// noListener reports whether e proves that no server listens at the address: the connection was
+// refused, or the host name does not exist. A timeout proves nothing.
 func noListener(e *Error) bool {
 	var unknownName *net.DNSError
 	return e.notConnected && (errors.Is(e.Err, syscall.ECONNREFUSED) || errors.As(e.Err, &unknownName) && unknownName.IsNotFound)
 }
 
-// sleep waits for d, or returns the cause when ctx ends. If ctx's deadline comes before d and
-// needed are over, it fails at once. needed is the time for the next attempt: as long as a server
-// took to refuse the last one, mostly because it waited for a leader. If the next attempt were cut
-// off before that, a write would end as unknown instead of not applied.
+// sleep waits for d. If ctx ends first, it returns the cause. It fails at once if less than
+// d+needed is left until the deadline of ctx.
+//
+// needed is the expected duration of the next attempt: the time that a server took to refuse the
+// last attempt, usually because it was waiting for a leader. If the deadline interrupted the next
+// attempt, a write would end as unknown, whereas giving up now can report it as not applied.
 func sleep(ctx context.Context, d, needed time.Duration) error {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d+needed {
 		return noTimeLeft{}
@@ -297,7 +310,8 @@ func sleep(ctx context.Context, d, needed time.Duration) error {
 	}
 }
 
-// noTimeLeft is a context.DeadlineExceeded that has not come yet.
+// noTimeLeft is the error for giving up shortly before the deadline. It matches
+// context.DeadlineExceeded.
 type noTimeLeft struct{}
 
 func (noTimeLeft) Error() string { return "no time is left for another attempt" }

@@ -18,18 +18,18 @@ const refreshPause = time.Second
 // tableTimeout bounds one fetch of the slot table.
 const tableTimeout = 2 * time.Second
 
-// routes chooses the endpoints for a request. Its slot table and its leaders may be out of date:
-// then the nodes forward requests.
+// routes chooses the endpoints for a request. Its slot table and its record of leaders are only
+// hints. If they are outdated, the nodes forward the request.
 type routes struct {
 	config     *Config
 	endpoints  []*url.URL
-	preferred  atomic.Uint32 // endpoint that answered last, or the one after one that failed
+	preferred  atomic.Uint32 // index of the endpoint that answered last, or of the endpoint after one that failed
 	fetchTable func(context.Context) (wire.Table, error)
 
 	table   atomic.Pointer[wire.Table]
-	stale   atomic.Bool // something did not go by the table: fetch it again
+	stale   atomic.Bool // the table may be outdated and must be fetched again
 	mu      sync.Mutex  // held while fetching
-	fetched time.Time   // guarded by mu: last try
+	fetched time.Time   // when the last fetch began; guarded by mu
 	leaders sync.Map    // wire.Shard -> node id string
 	zone    zoneRoutes
 }
@@ -47,8 +47,8 @@ func (rs *routes) candidates(ctx context.Context, r *request) []*url.URL {
 	return list
 }
 
-// directCandidates lists the members of the key's shard, the last known leader first. For a read
-// those in the client's zone come before.
+// directCandidates lists the voters of the key's shard, with the last known leader first. For a
+// read, the replicas in the client's zone come before all others.
 func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 	table := rs.freshTable(ctx)
 	shard, ok := wire.ShardOf(table, r.key)
@@ -77,8 +77,8 @@ func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 	})...)
 }
 
-// freshTable returns the slot table, and fetches it again first if it was found out of date. While
-// one caller fetches, the others use the old one.
+// freshTable returns the slot table. It first fetches the table if it is missing or marked as
+// stale. While one caller fetches, other callers use the old table.
 func (rs *routes) freshTable(ctx context.Context) *wire.Table {
 	table := rs.table.Load()
 	if table != nil && !rs.stale.Load() {
@@ -98,7 +98,7 @@ func (rs *routes) freshTable(ctx context.Context) *wire.Table {
 	ctx, cancel := context.WithTimeout(ctx, tableTimeout)
 	defer cancel()
 	fetched, err := rs.fetchTable(ctx)
-	if err != nil { // a hint: without it the endpoints forward
+	if err != nil { // the table is only a hint; without it the nodes forward requests
 		rs.stale.Store(true)
 		return rs.table.Load()
 	}
@@ -106,8 +106,8 @@ func (rs *routes) freshTable(ctx context.Context) *wire.Table {
 	return &fetched
 }
 
-// answered learns from a reply which endpoint works, who leads, and whether the table is out of
-// date.
+// answered learns from a successful reply which endpoint works, which node leads the shard, and
+// whether the slot table is outdated.
 func (rs *routes) answered(r *request, endpoint *url.URL, receipt wire.Receipt) {
 	for i, e := range rs.endpoints {
 		if e == endpoint {
@@ -127,14 +127,14 @@ func (rs *routes) answered(r *request, endpoint *url.URL, receipt wire.Receipt) 
 	}
 }
 
-// failed learns from a failed attempt that the table may be out of date.
+// failed marks the slot table as stale if the error of an attempt suggests that it is outdated.
 func (rs *routes) failed(e *Error) {
 	if e.notConnected || e.Code == wire.CodeWrongCluster || e.Code == wire.CodeNoLeader || e.Code == wire.CodeMisdirected {
 		rs.stale.Store(true)
 	}
 }
 
-// avoid lets later calls begin at the next endpoint, if they would begin at this one.
+// avoid makes later calls that would start at this endpoint start at the next endpoint instead.
 func (rs *routes) avoid(endpoint *url.URL) {
 	rs.zone.avoid(endpoint)
 	if i := rs.preferred.Load(); rs.endpoints[i] == endpoint {
@@ -147,8 +147,8 @@ func (rs *routes) avoid(endpoint *url.URL) {
 	}
 }
 
-// avoidMember takes the next member for the leader of a shard, if calls would begin at address. The
-// next write learns who really leads.
+// avoidMember records the next member as the shard's presumed leader, if calls for the shard would
+// otherwise start at address. The reply to the next write reveals the real leader.
 func (rs *routes) avoidMember(shard wire.Shard, members []wire.Member, address string) {
 	leader, _ := rs.leaders.Load(shard)
 	members = slices.DeleteFunc(slices.Clone(members), func(m wire.Member) bool { return rs.at(m.APIAddress) == nil })
@@ -158,7 +158,9 @@ func (rs *routes) avoidMember(shard wire.Shard, members []wire.Member, address s
 	}
 }
 
-// at is the URL of a node, which is reached in the same way as the endpoints; nil if it may not be.
+// at returns the URL of the node at address, with the scheme and credentials of the first
+// configured endpoint. It returns nil if the address is invalid, or if the credentials would be
+// sent to it unencrypted.
 func (rs *routes) at(address string) *url.URL {
 	u := &url.URL{Scheme: rs.endpoints[0].Scheme, Host: address, User: rs.endpoints[0].User}
 	if _, _, err := net.SplitHostPort(address); err != nil || rs.config.mayReceive(u) != nil {

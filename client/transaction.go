@@ -11,17 +11,19 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// ErrTransactionConflict matches the error of a transaction whose keys others held all the time. It
-// can be sent again.
+// ErrTransactionConflict matches the error of a transaction that failed because other transactions
+// held some of its keys during every attempt. The transaction can be sent again.
 var ErrTransactionConflict = errors.New("other transactions hold some of the keys")
 
 const transactionOperation = "transaction"
 
-// Transact executes a transaction as a whole: see wire.TransactionRequest. The keys may be in any
-// shards. After a conflict it tries again until its time is over. Option: IdempotencyKey. Without
-// one, a transaction that writes ends as unknown if its reply was lost. With one (also by
-// AutoIdempotency) it runs once, but after a lost reply there are no results: see
-// wire.TransactionReply.Replayed.
+// Transact executes a transaction atomically; see wire.TransactionRequest. The keys may be in any
+// shards. After a conflict, Transact retries until its timeout.
+//
+// Option: IdempotencyKey. Without an idempotency key, a transaction that writes has an unknown
+// outcome if its reply is lost. With an idempotency key, which Config.AutoIdempotency also
+// provides, the client retries and the transaction is executed at most once. The reply to such a
+// retry contains no results; see wire.TransactionReply.Replayed.
 func (c *Client) Transact(ctx context.Context, transaction wire.TransactionRequest, list ...Option) (wire.TransactionReply, error) {
 	const name = transactionOperation
 	o := c.optionsOf(list)
@@ -31,7 +33,8 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 	if e := o.checkForSeveralKeys(name); e != nil {
 		return wire.TransactionReply{}, e
 	}
-	// reads can be repeated, and so their results are never missing
+	// A read-only transaction is safe to retry without an idempotency key. It gets no automatic
+	// one, because a replayed reply would lack the results.
 	onlyReads := !slices.ContainsFunc(slices.Concat(transaction.Then, transaction.Else), func(o wire.BatchOperation) bool { return o.Op != "get" })
 	if o.idempotencyKey == "" && c.config.AutoIdempotency && !onlyReads {
 		Once()(&o)

@@ -15,36 +15,38 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// ErrWatchGap matches the error of a watch that can't go on after its last event, because the
-// changes since then are not kept, or because the connection broke before EventReady: begin anew.
+// ErrWatchGap matches the error of a watch that cannot resume after its last event. Either the
+// servers no longer keep the changes since that event, or the connection broke before EventReady.
+// Start a new watch.
 var ErrWatchGap = errors.New("the changes since this position are not kept")
 
 // WatchOptions choose what Watch yields. Give one of Key, Prefix and AllKeys.
 type WatchOptions struct {
 	Key    string
-	Prefix string // all keys that begin so
-	// AllKeys is needed in place of an empty Prefix.
+	Prefix string // all keys with this prefix
+	// AllKeys watches every key. An empty Prefix alone is an error.
 	AllKeys  bool
-	FromNow  bool   // only changes, not what is there at the beginning
-	After    string // Event.ID of the last event that was seen: go on after it
-	Previous bool   // with the values before
+	FromNow  bool   // yield only changes, not the keys that exist when the watch starts
+	After    string // resume after the event with this Event.ID
+	Previous bool   // include the previous value in each event
 }
 
 // Event is one event of a watch.
 type Event struct {
-	// Kind is wire.EventPut, EventDeleted, EventExpired, or EventReady: everything that was there
-	// at the beginning has been yielded.
+	// Kind is wire.EventPut, EventDeleted, EventExpired or EventReady. EventReady means that all
+	// keys that existed at the start of the watch have been yielded.
 	Kind     string
 	Item     Item  // without Receipt
-	Previous *Item // with WatchOptions.Previous, if the key was there before: Value and Revision
+	Previous *Item // the key's previous Value and Revision; nil without WatchOptions.Previous, or if the key was absent
 	// ID is the position after this event, for WatchOptions.After. It may be "" before the first
 	// EventReady.
 	ID string
 }
 
-// Watch yields the present keys, then EventReady, and then each change of a key once and in order.
-// It connects again after a break and goes on where it was. It ends with an error that a new
-// connection cannot fix: ErrWatchGap, a refusal, untrusted certificates, or the end of ctx.
+// Watch yields the existing keys, then EventReady, and then each change of a key, once and in
+// order. If the connection breaks, Watch reconnects and resumes after the last event. It ends only
+// with an error that reconnecting cannot fix: ErrWatchGap, a refused request, an untrusted
+// certificate, or the end of ctx.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := watcher{yield: yield, after: o.After}
@@ -70,7 +72,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 		r := &request{operation: "watch", key: o.Key + o.Prefix, method: http.MethodGet, path: wire.PathWatch, query: query.Encode(), longReply: true}
 		r.consume = func(response *http.Response, silence *watchdog.Watchdog) error {
 			err := w.read(response, silence)
-			if w.told && w.after == "" && !w.stopped { // a key that was yielded may be gone before a new connection begins
+			if w.told && w.after == "" && !w.stopped { // there is no position to resume from, and a restart would miss the deletion of a key that was already yielded
 				w.failed = &Error{Operation: "watch", Outcome: wire.NotApplied, Code: wire.CodeWatchGap, Detail: "the connection broke before all present keys had arrived: begin anew", Err: err}
 				return nil
 			}
@@ -85,7 +87,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 				yield(Event{}, failure)
 				return
 			}
-			if w.broke && ctx.Err() == nil { // a node that has fallen silent would cost another timeout
+			if w.broke && ctx.Err() == nil { // switch endpoints, because a node that has fallen silent would cost another timeout
 				c.routes.avoid(c.routes.endpoints[c.routes.preferred.Load()])
 			}
 			c.pauseIfRefused(ctx, &w)
@@ -100,32 +102,33 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 	}
 }
 
-// pauseIfRefused treats a connection that the node has ended before EventReady as a failed attempt.
+// pauseIfRefused backs off and switches endpoints if the node ended the last stream before
+// EventReady. Such a stream counts as a failed attempt.
 func (c *Client) pauseIfRefused(ctx context.Context, w *watcher) {
 	if !w.refused {
 		w.refusals = 0
 		return
 	}
 	c.routes.avoid(c.routes.endpoints[c.routes.preferred.Load()])
-	_ = sleep(ctx, c.config.Retry.wait(w.refusals, &Error{}, false), 0) // the caller looks at ctx
+	_ = sleep(ctx, c.config.Retry.wait(w.refusals, &Error{}, false), 0) // the caller checks whether ctx has ended
 	w.refusals++
 }
 
-// watcher reads one connection after the other.
+// watcher holds the state of one watch across its successive connections.
 type watcher struct {
 	yield   func(Event, error) bool
-	after   string // the last id
-	told    bool   // events were yielded
+	after   string // the id of the last event
+	told    bool   // at least one event has been yielded
 	stopped bool
-	failed  *Error // that a new connection does not fix
+	failed  *Error // an error that reconnecting cannot fix
 
-	ready, refused bool // the last connection had EventReady; it had EventEnd before that
+	ready, refused bool // the last connection delivered EventReady (ready), or EventEnd before any EventReady (refused)
 	broke          bool // the last connection ended with an error after some events
-	refusals       int  // connections in a row that were refused
+	refusals       int  // the number of consecutive refused connections
 }
 
-// read yields the events of one connection until it ends. It returns an error if it brought no
-// event: then the retry policy says when to connect again.
+// read yields the events of one connection until the connection ends. If the connection delivered
+// no event, read returns an error, so that the retry policy decides when to reconnect.
 func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) error {
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 4<<10), wire.MaxLineBytes)
@@ -144,13 +147,13 @@ func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) erro
 			id = value
 		case "data":
 			data = []byte(value)
-		case "": // the event is complete: only now its id counts
+		case "": // a blank line completes the event; only now may the watch resume after its id
 			w.after = id
 			if kind == "" {
 				continue
 			}
 			progress = true
-			silence.Stop() // the caller may take its time
+			silence.Stop() // time spent in the caller's loop body does not count toward the timeout
 			more, err := w.take(kind, data)
 			silence.Start()
 			if !more || err != nil {
@@ -166,7 +169,7 @@ func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) erro
 	return errors.Join(errCut, lines.Err())
 }
 
-// take yields one event. It reports false after the last one of this connection.
+// take handles one event. It returns false if no more events should be read from this connection.
 func (w *watcher) take(kind string, data []byte) (more bool, err error) {
 	if kind == wire.EventEnd {
 		var problem wire.Problem

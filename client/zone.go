@@ -11,21 +11,23 @@ import (
 )
 
 const (
-	// zoneAvoidance is how long reads leave out a replica of the zone that has failed.
+	// zoneAvoidance is how long reads skip a replica in the client's zone after that replica has
+	// failed.
 	zoneAvoidance = 5 * time.Second
-	// zoneRefresh is how often a client with a zone fetches the slot table. No reply tells it that
-	// its zone has got a replica.
+	// zoneRefresh is how often a client with a zone fetches the slot table. The client has to poll,
+	// because no reply would tell it that its zone has gained a replica.
 	zoneRefresh = 30 * time.Second
 )
 
-// zoneRoutes is what routes knows of the replicas in Config.Zone.
+// zoneRoutes is the state for routing reads to the replicas in Config.Zone.
 type zoneRoutes struct {
 	turn      atomic.Uint32
-	avoided   sync.Map                  // host:port -> time.Time: until when
-	refreshed atomic.Pointer[time.Time] // when the table was last declared out of date
+	avoided   sync.Map                  // host:port -> the time.Time until which the replica is skipped
+	refreshed atomic.Pointer[time.Time] // when the table was last marked as stale for the periodic refresh
 }
 
-// inZone lists the replicas of a shard in the client's zone. Each call begins with another one.
+// inZone lists the replicas of a shard that are in the client's zone and have not failed recently.
+// Each call rotates the list, which spreads the reads.
 func (rs *routes) inZone(table *wire.Table, shard wire.Shard) (list []*url.URL) {
 	now := time.Now()
 	if last := rs.zone.refreshed.Load(); last == nil || now.Sub(*last) > zoneRefresh {

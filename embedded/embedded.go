@@ -1,11 +1,11 @@
 // Package embedded runs a kvorum node inside your program.
 //
-// The node is a cluster of its own, like that of `kvorum serve --data DIR`: writes are durable, but
-// not replicated. To grow later, stop your program, run `kvorum serve --data DIR --name embedded`,
-// and let other nodes join.
+// The node forms a single-node cluster, like `kvorum serve --data DIR`. Writes are durable, but not
+// replicated. To grow the cluster later, stop your program, run `kvorum serve --data DIR --name
+// embedded`, and let other nodes join.
 //
-// A process may have several nodes. They leave its signals, its standard log and its garbage
-// collector alone. For tests there is [github.com/kvorum/kvorum/kvorumtest].
+// A process may run several nodes. A node does not change the process's signal handling, standard
+// logger or garbage collector settings. For tests, use [github.com/kvorum/kvorum/kvorumtest].
 package embedded
 
 import (
@@ -35,9 +35,10 @@ type Config struct {
 	// DataDir keeps the data from one start to the next. It is created if it is missing, and takes
 	// about 70 MiB when empty. Default: a temporary directory, which Close removes.
 	DataDir string
-	// Listen is a loopback address, such as 127.0.0.1:8080, for the HTTP API and the console.
-	// Every program on this machine may then read and change everything. Port 0 is any free one.
-	// Default: a free port that accepts only Node.Client.
+	// Listen is a loopback address, such as 127.0.0.1:8080, for the HTTP API and the console. If it
+	// is set, every program on this machine may read and change all data. Port 0 selects a free
+	// port. By default the node listens on a free port and accepts only the client that Node.Client
+	// returns.
 	Listen string
 	// MemoryQuota limits the data in memory, in bytes. Puts beyond it are refused. Default: about a
 	// quarter of the memory that the process may use.
@@ -68,7 +69,7 @@ func (n *Node) start(ctx context.Context, config Config) (err error) {
 	server := node.Config{
 		Cluster: "kvorum", Node: "embedded", ShardCount: 3, Listen: cmp.Or(config.Listen, freePort), PeerListen: freePort,
 		DataDir: config.DataDir, MemoryQuota: config.MemoryQuota, Logger: config.Logger,
-		DrainTime: time.Nanosecond, // no load balancer has to notice the stop
+		DrainTime: time.Nanosecond, // there is no load balancer that needs time to notice the shutdown
 	}
 	if !client.IsProtected("http://" + server.Listen) {
 		return fmt.Errorf("Config.Listen is %q: give a loopback address such as 127.0.0.1:8080; for other machines run 'kvorum serve'", config.Listen)
@@ -100,15 +101,17 @@ func (n *Node) dial(ctx context.Context, address string) (net.Conn, error) {
 	return network.Dial(ctx, address)
 }
 
-// Client returns the node's client, which has client.Config.AutoIdempotency. After Close its calls
-// and watches end with client.ErrClosed.
+// Client returns a client of the node, with client.Config.AutoIdempotency set. After Close, its
+// calls and watches fail with client.ErrClosed.
 func (n *Node) Client() *client.Client { return n.client }
 
-// URL is http://HOST:PORT, for other clients. They need Config.Listen.
+// URL returns the node's address as http://HOST:PORT. Other clients can use it only if
+// Config.Listen is set.
 func (n *Node) URL() string { return "http://" + n.node.APIAddress() }
 
-// Wait returns nil when ctx ends, or an error with which `kvorum serve` would exit. Then call
-// Close. Only one call gets the error.
+// Wait blocks until ctx ends or the node fails. It returns nil in the first case, and otherwise the
+// error with which `kvorum serve` would exit. Only one call of Wait gets that error. Call Close
+// afterwards.
 func (n *Node) Wait(ctx context.Context) error {
 	if err := n.node.Wait(ctx); err != nil {
 		return nodeError{err}
@@ -116,8 +119,8 @@ func (n *Node) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Close gives requests in flight 4 s to end, and stops the node. It may be called again.
-// Acknowledged writes in Config.DataDir are safe without it.
+// Close gives requests in flight 4 s to finish, and stops the node. It may be called more than
+// once. Acknowledged writes are durable in Config.DataDir even if Close is never called.
 func (n *Node) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()

@@ -5,10 +5,12 @@ import (
 	"regexp"
 )
 
-// A quoted command is matched as a whole, so that it keeps its flags.
+// commandOrFlag matches a flag or a quoted command in an error text. A quoted command is matched as
+// a whole, so that the flags inside it are not replaced.
 var commandOrFlag = regexp.MustCompile(`'kvorum [^']*'|\B--[a-z-]+`)
 
-// nodeError is an error of a node, with fields of Config in place of the flags of `kvorum serve`.
+// nodeError wraps an error of a node. Its text names the fields of Config instead of the
+// corresponding flags of `kvorum serve`.
 type nodeError struct{ cause error }
 
 func (e nodeError) Unwrap() error { return e.cause }

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// Options of Check. The zero value is ready for use.
+// Options configures Check. The zero value is ready for use.
 type Options struct {
-	Model Model // "": Kvorum
+	Model Model // "" means Kvorum
 	// Timeout limits the whole check. Keys without a verdict by then are Undecided. 0: no limit.
 	Timeout time.Duration
-	// MaxMemory limits what all searches together keep, in bytes; the process can use twice as
-	// much. A key that would need more is Undecided. 0: 1 GiB.
+	// MaxMemory limits the total memory that all searches retain, in bytes; the process can use
+	// twice as much. A key that would need more is Undecided. 0 means 1 GiB.
 	MaxMemory int64
 	// Workers is how many keys are checked at once. 0: one for each CPU.
 	Workers int
-	// Commits is the complete commit log. Nil: the history is checked by search only. Empty but not
-	// nil: nothing was committed.
+	// Commits is the complete commit log. If it is nil, the history is checked only by the search.
+	// An empty slice that is not nil means that nothing was committed.
 	Commits []Commit
 	// Progress is called after each key, by one goroutine at a time. May be nil.
 	Progress func(Progress)
@@ -29,9 +29,9 @@ type Options struct {
 
 // Progress says how far Check is.
 type Progress struct {
-	Keys, TotalKeys             int // checked, of how many
+	Keys, TotalKeys             int // keys checked so far, and keys in total
 	Operations, TotalOperations int
-	Violations, Undecided       int // keys so far
+	Violations, Undecided       int // number of keys with these verdicts so far
 }
 
 // defaultMemory is the default of Options.MaxMemory, bytes.
@@ -50,14 +50,14 @@ func (opt Options) withDefaults() Options {
 	return opt
 }
 
-// Check says whether a history is linearizable. It checks each key by itself, as linearizability is
-// local: a history is linearizable exactly if the part of each object is (Herlihy and Wing 1990).
-// The verdict on the history is the most severe one of its keys: Disagreement, Violation,
-// Undecided, Linearizable.
+// Check reports whether a history is linearizable. It checks each key separately, because
+// linearizability is local: a history is linearizable if and only if the history of each object is
+// (Herlihy and Wing 1990). The verdict on the history is the most severe verdict on any key. In
+// decreasing severity, the verdicts are Disagreement, Violation, Undecided and Linearizable.
 //
-// Each key is checked by a search for a linearization, and with Options.Commits also by a replay of
-// the commit log. Either can decide alone. Check returns soon after ctx ends; keys without a
-// verdict are then Undecided.
+// Each key is checked by searching for a linearization and, if Options.Commits is set, also by
+// replaying the commit log. Either method alone is enough for a verdict. Check returns soon after
+// ctx ends; keys without a verdict are then Undecided.
 func Check(ctx context.Context, history []Operation, opt Options) Report {
 	start := time.Now()
 	opt = opt.withDefaults()
@@ -83,7 +83,8 @@ func Check(ctx context.Context, history []Operation, opt Options) Report {
 	return report
 }
 
-// nothingChecked makes a history without a single checked operation Undecided: it proves nothing.
+// nothingChecked handles a history in which no operation was checked. Such a history proves
+// nothing, so it is Undecided rather than Linearizable.
 func (r *Report) nothingChecked() {
 	reason := "nothing was checked: the history has no operation"
 	if r.Operations > 0 {
@@ -106,8 +107,8 @@ func firstCall(history []Operation) int64 {
 	return first
 }
 
-// shortestFirst sorts the parts, so that a key that is too hard to decide does not use up the time
-// of the others. Parts without operations and commits are left out.
+// shortestFirst returns the parts sorted by length, so that a key that is too hard to decide does
+// not use up the time of the others. It drops parts that have neither operations nor commits.
 func shortestFirst(byKey map[string]*part) []*part {
 	var parts []*part
 	for _, p := range byKey {
@@ -154,7 +155,7 @@ func (s searcher) checkKey(ctx context.Context, p *part, committed bool) KeyRepo
 	}
 	if committed {
 		replay, reasons, visibleAt := s.model.replay(p)
-		if p.noMoment { // the replay looks at one key only
+		if p.noMoment { // the replay looks at one key at a time, so it cannot find this violation itself
 			replay = Violation
 		}
 		r.Replay, r.Reasons, r.visibleAt = replay, append(r.Reasons, reasons...), min(r.visibleAt, visibleAt)
@@ -174,8 +175,9 @@ func (s searcher) checkKey(ctx context.Context, p *part, committed bool) KeyRepo
 	return r
 }
 
-// searchWithPrefix also looks for the shortest violation. It spends no more than two seconds on
-// that, or three times what the verdict took.
+// searchWithPrefix searches for a linearization. If there is none, it also looks for the shortest
+// prefix of the history that is a violation. It spends at most two seconds on that, or three times
+// as long as the first search took, whichever is longer.
 func (s searcher) searchWithPrefix(ctx context.Context, history []Operation) (Verdict, Limit, []Operation) {
 	start := time.Now()
 	verdict, limit := s.search(ctx, history)
@@ -187,8 +189,9 @@ func (s searcher) searchWithPrefix(ctx context.Context, history []Operation) (Ve
 	return verdict, "", s.shortestViolation(ctx, history)
 }
 
-// combine makes one verdict of two. The replay is stricter, as it allows one order only. So if it
-// says Linearizable, the search must, too; a violation found by the replay alone is one.
+// combine merges the verdicts of the search and the replay. The replay is stricter, because it
+// allows only the commit order. If the replay says Linearizable, the search must therefore not find
+// a violation. A violation that only the replay finds is still a violation.
 func combine(search, replay Verdict) Verdict {
 	switch {
 	case replay == "":

@@ -15,17 +15,17 @@ type Commit struct {
 	Shard    uint32
 	Index    uint64 // of the log entry
 	Position int    // within the entry, from 0
-	Epoch    uint64 // in which the shard owned the key; 0 if keys never move between shards
+	Epoch    uint64 // the epoch in which the shard owned the key; 0 if keys never move between shards
 
-	Kind  Kind // a write
+	Kind  Kind // must be a kind of write
 	Key   string
 	Input Input
-	// Output is the result of the write. A delete has its revision here. An empty Result means that
-	// the write was refused without a look at the key: another shard owns it, the idempotency key
-	// belongs to another request, or there was no space.
+	// Output is the result of the write. It includes the revision even for a delete. An empty
+	// Result means that the write was refused regardless of the key's state: another shard owns the
+	// key, the idempotency key belongs to another request, or there was no space.
 	Output Output
-	// Replayed: a write with this idempotency key was executed before. Nothing happened now, and
-	// Output is the first result.
+	// Replayed says that a write with this idempotency key was executed before. This commit then
+	// changed nothing, and Output is the result of the first execution.
 	Replayed bool
 }
 
@@ -99,8 +99,8 @@ func (c *Commit) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// decodeCommit also reports whether a refused write lacks the current revision, which the model
-// Kvorum needs.
+// decodeCommit decodes and validates one line. lacksRevision reports whether the line is a refused
+// write without the current revision, which the model Kvorum requires.
 func decodeCommit(b []byte) (c Commit, lacksRevision bool, err error) {
 	var in commitJSON
 	if err := json.Unmarshal(b, &in); err != nil {

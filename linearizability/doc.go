@@ -1,5 +1,5 @@
 // Package linearizability checks whether a recorded history of a key-value store is linearizable.
-// The store can be any whose keys are registers; the package does not depend on kvorum.
+// It works for any store whose keys are registers, and does not depend on kvorum.
 //
 // Check gives a verdict for each key and for the whole history. It searches for a linearization
 // with porcupine. If it also gets the commit log of the store, it replays that as well, which

@@ -33,9 +33,9 @@ const (
 type Annotation struct {
 	Kind  string `json:"kind"` // "fault", "leader" or any other
 	Text  string `json:"text"`
-	Node  string `json:"node,omitempty"` // that was affected
+	Node  string `json:"node,omitempty"` // the affected node
 	Start int64  `json:"start"`          // nanoseconds, on the clock of the operations
-	End   int64  `json:"end,omitempty"`  // nanoseconds, not before Start; 0: an instant
+	End   int64  `json:"end,omitempty"`  // nanoseconds, not before Start; 0 for an event without duration
 }
 
 // Validate returns an error for an annotation that ends before it starts.
@@ -79,7 +79,8 @@ type Reader struct {
 	began bool
 }
 
-// NewReader returns a Reader for a model. "" takes the model from the file.
+// NewReader returns a Reader that validates operations for the given model. If model is "", the
+// Reader uses the model in the file's header.
 func NewReader(r io.Reader, model Model) *Reader {
 	return &Reader{lines: format.NewLineReader(r), model: model}
 }
@@ -103,8 +104,8 @@ type annotationJSON struct {
 	Start *int64 `json:"start"`
 }
 
-// Next returns the next operation or annotation; the other one is nil. At the end of the file it
-// returns io.EOF. Other errors name the line, and the reader must not be used after them.
+// Next returns the next operation or annotation; the other result is nil. At the end of the file it
+// returns io.EOF. Other errors include the line number, and the reader must not be used after them.
 func (r *Reader) Next() (o *Operation, a *Annotation, err error) {
 	for {
 		text, err := r.lines.Next()
@@ -176,9 +177,10 @@ func (r *Reader) operation(text []byte) (*Operation, error) {
 	return &o, nil
 }
 
-// ReadHistory reads a whole history for a model; "" takes the model from the file. Errors name the
-// line. One bad line makes the whole history unusable: without a write a correct store could look
-// wrong, and without a read a wrong one correct.
+// ReadHistory reads a whole history for a model; if model is "", it uses the model in the file's
+// header. Errors include the line number. One bad line makes the whole history unusable, because a
+// missing write could make a correct store look wrong, and a missing read could make a faulty store
+// look correct.
 func ReadHistory(r io.Reader, model Model) (History, error) {
 	in := NewReader(r, model)
 	var h History

@@ -8,8 +8,9 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// MaxLineBytes limits one line of a history or commit log. A key and two values of 1 MiB fit, also
-// in base64. A longer listing must be written as several, with After and More.
+// MaxLineBytes limits one line of a history or commit log. It is enough for a key and two values of
+// 1 MiB, even in base64. A longer listing must be split into several listings, using After and
+// More.
 const MaxLineBytes = format.MaxLineBytes
 
 type operationJSON struct {
@@ -59,7 +60,7 @@ type itemJSON struct {
 	Revision    uint64  `json:"revision,omitempty"`
 }
 
-// joiner reads the members of the format.
+// joiner converts the JSON structs of the file format into Input, Output and Listing.
 type joiner struct{ format.Joiner }
 
 // MarshalJSON writes the line of the history format, without the line feed.
@@ -94,7 +95,7 @@ func marshalInput(i Input) inputJSON {
 func marshalOutput(o Output) outputJSON {
 	j := outputJSON{Result: o.Result}
 	if o.Revision != 0 || o.Result == PreconditionFailed {
-		// on PreconditionFailed 0 is written, too: the key was absent
+		// For PreconditionFailed, revision 0 is written too. It means that the key was absent.
 		j.Revision = &o.Revision
 	}
 	j.Value, j.ValueBase64 = format.TextOrBase64(o.Value, false)
@@ -148,8 +149,8 @@ func (o *Operation) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// decodeOperation also reports whether a refused write lacks the current revision, which the model
-// Kvorum needs.
+// decodeOperation decodes and validates one line. lacksRevision reports whether the line is a
+// refused write without the current revision, which the model Kvorum requires.
 func decodeOperation(b []byte) (o Operation, lacksRevision bool, err error) {
 	var in operationJSON
 	if err := json.Unmarshal(b, &in); err != nil {

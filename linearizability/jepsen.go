@@ -11,17 +11,18 @@ import (
 const jepsenKey = "register"
 
 // ReadEDN reads a history of registers as Jepsen writes it: maps like {:process 0, :type :invoke,
-// :f :cas, :value [1 2]}, one after another or in one vector. README.md lists what the members can
-// be. The order of the maps is the order of the events; :time, in nanoseconds, is kept where it
-// agrees with it. Operations of :nemesis become annotations. Errors name the line.
+// :f :cas, :value [1 2]}, one after another or in one vector. README.md lists the allowed members.
+// The order of the maps determines the order of the events; :time, in nanoseconds, is used only
+// where it agrees with that order. Operations of :nemesis become annotations. Errors include the
+// line number.
 func ReadEDN(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsen) }
 
 // ReadJepsenJSON is ReadEDN for the same history in JSON: objects like {"process":0,
 // "type":"invoke","f":"cas","value":[1,2]}, one after another or in one array.
 func ReadJepsenJSON(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsenJSON) }
 
-// IsJepsenJSON reports whether a file that begins like this is a history of Jepsen in JSON, of
-// registers or of transactions. It is false for all that ReadHistory can read.
+// IsJepsenJSON reports whether a file with this beginning is a Jepsen history in JSON, of registers
+// or of transactions. It returns false for every file that ReadHistory can read.
 func IsJepsenJSON(beginning []byte) bool { return format.IsJepsenJSON(beginning) }
 
 func readJepsen(r io.Reader, read func(io.Reader, func(format.JepsenEvent) error) error) (History, error) {
@@ -68,12 +69,13 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 // such as :start-partition and :stop-partition.
 type nemesis struct {
 	annotations []Annotation
-	running     string         // the :f that is not done yet, "" if none
-	current     int            // its annotation
-	lasting     map[string]int // faults that have not ended -> annotation
+	running     string         // :f of the operation in progress; "" if there is none
+	current     int            // index of the running operation's annotation
+	lasting     map[string]int // index of the annotation of each fault that has not ended
 }
 
-// faultOf names the fault that an operation starts or ends, or both.
+// faultOf returns the fault that the nemesis operation f concerns, and whether f starts it, ends
+// it, or both.
 func faultOf(f string) (fault string, starts, ends bool) {
 	f = strings.TrimPrefix(f, ":")
 	if fault, ok := strings.CutPrefix(f, "start-"); ok {
@@ -87,7 +89,7 @@ func faultOf(f string) (fault string, starts, ends bool) {
 		return f, true, false
 	case "resume":
 		return "pause", false, true
-	case "start": // of an unnamed fault; after a kill, of the nodes
+	case "start": // starts an unnamed fault; after a kill it restarts the nodes instead (see event)
 		return "", true, true
 	case "stop":
 		return "", false, true
@@ -113,7 +115,7 @@ func (n *nemesis) event(m format.EDNMap, now int64) {
 		n.annotations[i].End = now
 		delete(n.lasting, fault)
 		if !starts {
-			n.current = i // it lasts until this operation is done
+			n.current = i // the fault lasts until this operation is done
 			return
 		}
 	}
@@ -137,8 +139,8 @@ func (n *nemesis) done(f string, value any, now int64) {
 	}
 }
 
-// end ends the faults that no operation ended: they lasted until now. A kill or pause that nothing
-// ends keeps the time at which it was done.
+// end is called at the end of the history, and extends the faults that no operation has ended until
+// now. A kill or pause is not extended; its annotation ends when its operation was done.
 func (n *nemesis) end(now int64) {
 	for fault, i := range n.lasting {
 		if fault != "kill" && fault != "pause" {

@@ -37,7 +37,8 @@ func (j *jepsen) invoke(client int, m format.EDNMap) error {
 	return nil
 }
 
-// register separates the key from the value. Without a key it is jepsenKey.
+// register returns the key and the value of an event. If the event names no key, the key is
+// jepsenKey.
 func register(m format.EDNMap) (key string, value any) {
 	value = m.Get(":value")
 	if k := m.Get(":key"); k != nil {
@@ -76,8 +77,8 @@ func (o *Operation) compareAndSet(old, value any) {
 	}
 }
 
-// complete adds the result of an operation. A completion that does not belong to the invocation is
-// an error: the history has lost lines, or they are out of order.
+// complete records the result of an operation. A completion that does not match the invocation is
+// an error, because it means that lines of the history are missing or out of order.
 func (j *jepsen) complete(client int, kind format.EDNAtom, m format.EDNMap) error {
 	call, ok := j.pending[client]
 	if !ok {
@@ -128,8 +129,8 @@ func (c invocation) readResult(o *Operation, m format.EDNMap) error {
 	return nil
 }
 
-// sameValue returns an error if the :ok of a write or cas has another value than its invocation. It
-// can also have none.
+// sameValue returns an error if the :ok of a write or cas has a different value than its
+// invocation. An :ok without a value is allowed.
 func (c invocation) sameValue(o *Operation, m format.EDNMap) error {
 	if !m.Has(":value") {
 		return nil

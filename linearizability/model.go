@@ -7,9 +7,9 @@ import (
 )
 
 // state is the state of one key at one point of a linearization. The revision of a write without a
-// reply is not known. So a state stands for a set of revisions: least alone if exact, otherwise
-// least and all above it. This keeps the model deterministic, as porcupine needs it: a reply with a
-// revision narrows the set, another write moves it up.
+// reply is not known, so a state stands for a set of possible revisions: just least if exact is
+// set, and otherwise least and all higher revisions. This keeps the model deterministic, which
+// porcupine requires. A reply with a revision narrows the set, and a further write raises least.
 type state struct {
 	present bool
 	value   string
@@ -22,8 +22,8 @@ func (s state) canBe(revision uint64) bool {
 	return revision == s.least || !s.exact && revision > s.least
 }
 
-// after gives the state after a write with revision r, or 0 if the reply did not have one. It
-// reports whether the write can have had that revision.
+// after returns the state after a write with revision r. r is 0 if the reply had no revision. The
+// boolean reports whether the write can have had that revision.
 func (s state) after(present bool, value string, r uint64) (bool, state) {
 	if r == 0 {
 		return true, state{present: present, value: value, least: s.least + 1}
@@ -31,8 +31,9 @@ func (s state) after(present bool, value string, r uint64) (bool, state) {
 	return r > s.least, state{present: present, value: value, least: r, exact: true}
 }
 
-// stepRevisions is the model Kvorum: a register with revisions. It reports whether the operation
-// can take effect in a state with the reply that it got, and the state afterwards.
+// stepRevisions implements the model Kvorum, a register with revisions. It reports whether the
+// operation, with the reply that it got, can take effect in state s, and returns the resulting
+// state.
 func stepRevisions(s state, o *Operation) (bool, state) {
 	if o.Outcome == Unknown {
 		return true, s.stepUnknown(o)
@@ -95,9 +96,9 @@ func (s state) stepRefused(o *Operation) (bool, state) {
 	return true, s
 }
 
-// stepUnknown lets the write take effect if its condition holds. That the write may never have
-// taken effect needs no second state: such a linearization has it at the end, where nothing
-// observes it.
+// stepUnknown applies a write with an unknown outcome if its condition holds. The case that the
+// write never took effect needs no separate state: the search can put the write at the end of the
+// linearization, where nothing observes it.
 func (s state) stepUnknown(o *Operation) state {
 	in := o.Input
 	switch {
@@ -124,8 +125,8 @@ func (s state) String() string {
 	return fmt.Sprintf("%s@%s%d", format.Quote(s.value), bound, s.least)
 }
 
-// stepRegister is the model Register, without revisions. A delete of an absent key can be ok, as
-// Jepsen's write of nil is.
+// stepRegister implements the model Register, which has no revisions. A delete of an absent key may
+// have the result OK, because that is how Jepsen's write of nil is represented.
 func stepRegister(s state, o *Operation) (bool, state) {
 	allowed := s.allows(o)
 	next := state{present: o.Kind != Delete, value: written(o)}

@@ -58,10 +58,11 @@ type Input struct {
 	Value    string
 	Revision uint64 // cas and conditional delete: the revision expected
 	Expected string // with ByValue: the value expected
-	// ByValue: cas and conditional delete compare values, not revisions. For the model Register.
+	// ByValue says that a cas or conditional delete compares values instead of revisions. It is for
+	// the model Register.
 	ByValue bool
-	// IdempotencyKey: writes on one key that share it are attempts of one write, executed at most
-	// once.
+	// IdempotencyKey identifies a write. Writes to the same key with the same idempotency key are
+	// attempts of one write, which is executed at most once.
 	IdempotencyKey string
 	Consistency    string // get, list: linearizable, bounded or stale; empty means linearizable
 }
@@ -77,20 +78,22 @@ func (i Input) conditional() bool { return i.Revision != 0 || i.ByValue }
 type Output struct {
 	Result Result
 	Value  string // of a get
-	// Revision of the key after the operation; on PreconditionFailed the current one. It is 0 for
-	// an absent key, in the model Register, and where the reply to a delete does not have it.
+	// Revision is the key's revision after the operation; for PreconditionFailed it is the current
+	// revision. It is 0 for an absent key, in the model Register, and if the reply to a delete does
+	// not include it.
 	Revision uint64
 }
 
-// Listing has the arguments and the result of a list. It covers the keys that begin with Prefix,
-// are greater than After (unless that is empty) and, with More, not greater than the last of Items.
-// A key that it covers but does not show was absent.
+// Listing holds the arguments and the result of a list. A listing covers the keys that begin with
+// Prefix and are greater than After (unless After is empty). If More is set, it covers only the
+// keys up to the last of Items. A key that is covered but not in Items was absent.
 type Listing struct {
 	Prefix string
 	After  string
 	Items  []Item // in the order of their keys, each once
 	More   bool   // there may be keys after the last item
-	// Snapshot: all keys are of one moment. Else each may be of another one.
+	// Snapshot says that all keys were read at the same moment. Otherwise each key may have been
+	// read at a different moment.
 	Snapshot bool
 }
 
@@ -132,7 +135,7 @@ type Operation struct {
 	Call    int64 // nanoseconds, on one clock for all clients
 	Return  int64 // nanoseconds; ignored if Outcome is Unknown
 	Client  int
-	Node    string   // that answered; may be empty
+	Node    string   // the node that answered; may be empty
 	Receipt *Receipt // may be nil
 }
 
@@ -167,14 +170,14 @@ func (o *Operation) String() string {
 	return call + string(o.Output.Result)
 }
 
-// Weak reports whether the operation is a read that asked for less than linearizable. Check leaves
-// such reads out.
+// Weak reports whether the operation is a read that asked for a weaker consistency than
+// linearizable. Check ignores such reads.
 func (o *Operation) Weak() bool {
 	return o.Kind.reads() && o.Input.Consistency != "" && o.Input.Consistency != "linearizable"
 }
 
-// knownConsistency reports whether a consistency level exists. With a misspelt one, a read would
-// not be checked, without any message.
+// knownConsistency reports whether a consistency level exists. Without this check, a read with a
+// misspelled level would count as weak, and would be skipped silently.
 func knownConsistency(word string) bool {
 	switch word {
 	case "", "linearizable", "bounded", "stale":

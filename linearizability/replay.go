@@ -8,24 +8,25 @@ import (
 	"sort"
 )
 
-// The replay checks one given linearization of the writes: the order of their commits. Between two
-// neighbouring commits lies a gap, in which the key does not change. The replay looks for a gap for
-// each read in which the key had the state that the read returned.
+// The replay checks a single given linearization of the writes: the order of their commits. The
+// interval between two consecutive commits is called a gap; the key does not change during a gap.
+// For each read, the replay looks for a gap in which the key had the state that the read returned.
 //
-// An order respects real time if no operation stands before one that had returned before it was
-// called. So a read can lie in gap g if
+// An order respects real time if an operation that returned before another one was called also
+// comes before it. A read can therefore lie in gap g if
 //
-//	latestCall[g] <= its return      where latestCall[g] is that of the writes before g,
-//	its call <= earliestReturn[g]    where earliestReturn[g] is that of the writes after g,
+//	latestCall[g] <= read.Return      (the latest call of any write before g)
+//	read.Call <= earliestReturn[g]    (the earliest return of any write after g)
 //
-// and if no read that had returned before its call lies in a later gap. Both bounds grow with g, so
-// the first possible gap is found by binary search, and taking it never harms a later read.
+// and if no read that returned before this read was called lies in a later gap. Both bounds grow
+// with g, so binary search finds the first possible gap. Choosing the first gap is safe, because it
+// leaves the most freedom to later reads.
 
 // maxReasons limits the violations reported for one key.
 const maxReasons = 12
 
-// replay checks one key by the order of its commits. visibleAt is when the first violation became
-// visible: the return time of an operation, or UnknownTime.
+// replay checks one key against the order of its commits. visibleAt is the time at which the first
+// violation became visible: the return time of an operation, or UnknownTime.
 func (m Model) replay(p *part) (verdict Verdict, reasons []string, visibleAt int64) {
 	checked := checkCommits(m, p.commits)
 	x := newMatcher(m, p.history, checked.executed)
@@ -33,7 +34,8 @@ func (m Model) replay(p *part) (verdict Verdict, reasons []string, visibleAt int
 	certain := slices.Concat(p.commitViolations, checked.violations, x.found.violations)
 	uncertain := slices.Concat(x.uncertain, x.placeReads(false))
 	if len(uncertain) > 0 && x.ambiguous && len(certain) == 0 {
-		// Another assignment may fit. Certain is only what is wrong without the ambiguous writes.
+		// A different assignment of writes to commits might fit, so count only the violations that
+		// remain without the ambiguous writes.
 		if uncertain = x.placeReads(true); len(uncertain) == 0 {
 			return Undecided, []string{"several writes are the same, and the commits they were assigned to do not fit; another assignment may"}, UnknownTime
 		}
@@ -48,8 +50,9 @@ func (m Model) replay(p *part) (verdict Verdict, reasons []string, visibleAt int
 	return Violation, reasons, x.found.visibleAt
 }
 
-// placeReads checks the assignment against real time and finds a gap for each read. With
-// onlyCertain it leaves out the writes that were assigned by time.
+// placeReads checks the assignment of writes to commits against real time, finds a gap for each
+// read, and returns the violations. If onlyCertain is set, it ignores the writes that were assigned
+// to commits only by their times.
 func (x *matcher) placeReads(onlyCertain bool) []string {
 	r := &readPlacer{matcher: x, found: newViolationLog()}
 	if onlyCertain {
@@ -73,8 +76,8 @@ func (x *matcher) placeReads(onlyCertain bool) []string {
 	return r.found.violations
 }
 
-// gapBounds are explained at the top of this file. Gap g lies before commit g, the last one after
-// all commits.
+// gapBounds holds the bounds that are explained at the top of this file. Gap g lies just before
+// commit g, and the last gap follows all commits.
 type gapBounds struct{ latestCall, earliestReturn []int64 }
 
 func (x *matcher) gapBounds() gapBounds {
@@ -111,7 +114,8 @@ type readPlacer struct {
 	byState  map[observable][]segment
 }
 
-// observable is what a read returns of a state: the revision, or in the model Register the value.
+// observable is the part of a state by which a read identifies it: the revision, or the value in
+// the model Register.
 type observable struct {
 	present  bool
 	revision uint64
@@ -148,7 +152,7 @@ func (r *readPlacer) findSegments() {
 
 // checkWrites checks the order of the commits against real time.
 func (r *readPlacer) checkWrites() {
-	var latest *Operation // the one with the latest call so far
+	var latest *Operation // of the writes committed so far, the one that was called last
 	for c := range r.commits {
 		w, ok := r.writeOf(c)
 		if !ok {
@@ -164,15 +168,15 @@ func (r *readPlacer) checkWrites() {
 	}
 }
 
-// placeAll puts each read, in order of call, into the first gap that is possible. Refused writes
-// without a commit are reads here, too: they tell the state that refused them.
+// placeAll puts each read, in order of call, into the first possible gap. A refused write without a
+// commit also counts as a read, because its reply shows the state that caused the refusal.
 func (r *readPlacer) placeAll() {
 	type placed struct {
 		end int64
 		gap int
 	}
-	var pending []placed // by return; few at any time, so a sorted slice does
-	floor := 0           // the latest gap of a read that has returned
+	var pending []placed // placed reads that are still running, by return time; a sorted slice is enough for these few
+	floor := 0           // the latest gap of any read that has already returned
 	for i := range r.history {
 		o := &r.history[i]
 		if !o.Kind.reads() && (r.committed(i) || o.Outcome != NotApplied || r.leftOut[i]) {
@@ -192,8 +196,8 @@ func (r *readPlacer) placeAll() {
 	}
 }
 
-// firstGap gives the first gap, from floor on, in which a read can lie. Without one it records a
-// violation.
+// firstGap returns the first gap, from floor on, in which a read can lie. If there is none, it
+// records a violation.
 func (r *readPlacer) firstGap(o *Operation, floor int) (gap int, ok bool) {
 	fitting := r.segmentsOf(o)
 	if len(fitting) == 0 {
@@ -230,7 +234,7 @@ func (r *readPlacer) nextChange(gap int) string {
 	return "nothing"
 }
 
-// segmentsOf lists the segments whose state the reply of o tells, in order.
+// segmentsOf returns, in order, the segments whose state matches the reply to o.
 func (r *readPlacer) segmentsOf(o *Operation) []segment {
 	if o.Output.Result == Absent {
 		return r.byState[observable{}]
@@ -245,7 +249,7 @@ func (r *readPlacer) segmentsOf(o *Operation) []segment {
 		}
 		return nil
 	}
-	var fitting []segment // a refused write without a commit: rare
+	var fitting []segment // o is a refused write without a commit, which is rare enough for a linear scan
 	for _, s := range r.segments {
 		if ok, _ := r.model.step(s.state, o); ok {
 			fitting = append(fitting, s)
@@ -254,8 +258,8 @@ func (r *readPlacer) segmentsOf(o *Operation) []segment {
 	return fitting
 }
 
-// checkReceipts checks the index in the receipt of each read: what the replica had applied when it
-// answered.
+// checkReceipts checks that each read returned the state at the log index in its receipt, which is
+// the index that the replica had applied when it answered.
 func (r *readPlacer) checkReceipts() {
 	if len(r.commits) > 0 && slices.ContainsFunc(r.commits, func(c executedCommit) bool { return c.Shard != r.commits[0].Shard }) {
 		return // the key has moved: indexes of two logs can't be compared
@@ -273,9 +277,9 @@ func (r *readPlacer) checkReceipts() {
 	}
 }
 
-// commitsBefore returns how many commits of the key are at or before the place in the receipt. All
-// are of one shard. Another one may have had the key in earlier or later epochs, but not in the
-// same.
+// commitsBefore returns how many commits of the key are at or before the log position in the
+// receipt. All commits must be from one shard. The receipt may name another shard if that shard
+// owned the key in an earlier or later epoch; otherwise the second result is false.
 func (r *readPlacer) commitsBefore(place *Receipt) (n int, hasPlace bool) {
 	if len(r.commits) == 0 {
 		return 0, true

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// attachCommits gives each key its commits, in order of execution and each once.
+// attachCommits adds the commits to the parts of their keys, in order of execution and without
+// duplicates.
 func attachCommits(byKey map[string]*part, commits []Commit) {
 	s := splitter{byKey: byKey}
 	sorted := slices.Clone(commits)
@@ -58,9 +59,9 @@ type executedCommit struct {
 // model says.
 type commitChecker struct {
 	model           Model
-	state           state // exact
+	state           state // always exact, because the revisions of commits are known
 	highestRevision uint64
-	first           map[string]*Commit // by idempotency key: the one that was executed
+	first           map[string]*Commit // for each idempotency key, the commit that was executed
 	executed        []executedCommit
 	violations      []string
 }
@@ -110,7 +111,7 @@ func (a *commitChecker) execute(c *Commit) {
 		if ok && a.model != Register {
 			a.checkRevision(c)
 		}
-		if !ok { // go on from the state that the replicas have now
+		if !ok { // continue from the state that the replicas actually have
 			next = state{present: c.Kind != Delete, value: written(&o), least: c.Output.Revision, exact: true}
 		}
 		a.state = next

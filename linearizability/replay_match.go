@@ -4,9 +4,10 @@ import (
 	"slices"
 )
 
-// matcher finds for each commit the write of the history that it executed. A write and its commit
-// have the same key, kind, input and idempotency key. Where several writes are the same in all of
-// these, it tells them apart by the revision in the reply, then by the receipt, then by time.
+// matcher finds, for each commit, the write in the history that the commit executed. A write and
+// its commit have the same key, kind, input and idempotency key. If several writes are equal in all
+// of these, matcher tells them apart by the revision in the reply, then by the receipt, and finally
+// by time.
 type matcher struct {
 	assignment
 	model   Model
@@ -14,8 +15,9 @@ type matcher struct {
 	commits []executedCommit
 	groups  []*writeGroup
 	found   violationLog
-	// ambiguous: some acknowledged writes were assigned by time only, so another assignment may fit
-	// better. uncertain are the violations that another assignment may not have.
+	// ambiguous says that some acknowledged writes were assigned only by time, so a different
+	// assignment may fit better. uncertain holds the violations that a different assignment might
+	// avoid.
 	ambiguous bool
 	uncertain []string
 }
@@ -24,7 +26,7 @@ type matcher struct {
 type writeGroup struct {
 	writes  []int // in order of call
 	commits []int // in order of commit
-	byTime  []int // those of commits that only time can assign
+	byTime  []int // the commits that can be assigned only by time
 }
 
 func newMatcher(m Model, history []Operation, commits []executedCommit) *matcher {
@@ -66,14 +68,14 @@ func (x *matcher) groupWrites() {
 	for c := range x.commits {
 		id := writeID{x.commits[c].Kind, x.commits[c].Input}
 		if !idempotencyKeys[id.input.IdempotencyKey] {
-			id.input.IdempotencyKey = "" // the client library made it; the history does not have it
+			id.input.IdempotencyKey = "" // the client library generated this idempotency key, so the history does not have it
 		}
 		g := groupOf(id)
 		g.commits = append(g.commits, c)
 	}
 }
 
-// assignCertain assigns the writes of which only one commit can be the right one.
+// assignCertain assigns each write for which only one commit is possible.
 func (x *matcher) assignCertain(g *writeGroup) {
 	if len(g.writes) == 1 && len(g.commits) == 1 {
 		x.assign(g.writes[0], g.commits[0])
@@ -88,8 +90,9 @@ func (x *matcher) assignCertain(g *writeGroup) {
 	}
 }
 
-// onlyCommit gives the commit that the reply to a write identifies: it must identify no other, and
-// no other reply may identify it.
+// onlyCommit returns the commit that the reply to a write identifies. ok is false unless the match
+// is unique in both directions: the reply identifies no other commit, and no other reply identifies
+// this commit.
 func (x *matcher) onlyCommit(g *writeGroup, write int, identifies func(*Operation, int) bool) (commit int, ok bool) {
 	matches := func(w, c int) bool {
 		return !x.committed(w) && x.fits(&x.history[w], c) && identifies(&x.history[w], c)
@@ -103,7 +106,8 @@ func (x *matcher) onlyCommit(g *writeGroup, write int, identifies func(*Operatio
 		}
 		commit, ok = c, true
 	}
-	// A refusal may have been answered by a read, at the entry of an equal write without a receipt.
+	// A write may have been refused by a mere read, without a commit of its own. Its receipt may
+	// then name the entry of an equal write that has no receipt.
 	mayBeRead := x.history[write].Outcome == NotApplied
 	shared := ok && slices.ContainsFunc(g.writes, func(other int) bool {
 		o := &x.history[other]
@@ -112,14 +116,16 @@ func (x *matcher) onlyCommit(g *writeGroup, write int, identifies func(*Operatio
 	return commit, ok && !shared
 }
 
-// toldRevision reports whether the reply has the revision of the write; fits has compared it.
+// toldRevision reports whether the reply has the write's revision. It ignores the commit, because
+// fits has already compared the revisions.
 func (x *matcher) toldRevision(o *Operation, _ int) bool {
 	return x.model != Register && o.Output.Result == OK && o.Output.Revision != 0
 }
 
 // toldEntry reports whether the receipt names the log entry of the commit. An entry can hold
-// several operations. A shard that was split off answers repetitions of writes that its parent has
-// executed: for it they belong to its first state, which has index 1.
+// several operations. A receipt with index 1 from a higher-numbered shard also matches: a shard
+// that was split off answers repeats of writes that its parent executed, and attributes them to its
+// first state, which has index 1.
 func (x *matcher) toldEntry(o *Operation, commit int) bool {
 	c := x.commits[commit]
 	if !o.hasReceipt() {
@@ -146,8 +152,9 @@ func (x *matcher) fits(o *Operation, commit int) bool {
 // maxRounds limits how often assignByTime repeats.
 const maxRounds = 4
 
-// assignByTime assigns what is left. An assignment in one group narrows the times of all others, so
-// with several groups it is repeated, each time with better bounds.
+// assignByTime assigns the remaining commits by the times of the writes. An assignment in one group
+// narrows the possible times in all other groups, so with several groups it runs several rounds,
+// each with better bounds.
 func (x *matcher) assignByTime() {
 	var open []*writeGroup
 	for _, g := range x.groups {
@@ -179,9 +186,9 @@ func (x *matcher) unassignByTime(g *writeGroup) {
 	}
 }
 
-// assignGroupByTime takes for each commit, in order, the write that returned first of those that
-// can have been executed there; writes without a reply come last. For a single group this greedy
-// choice is optimal.
+// assignGroupByTime goes through the commits in order. For each commit, it picks the write that
+// returned first among those that the commit can have executed; writes without a reply come last.
+// For a single group, this greedy choice is optimal.
 func (x *matcher) assignGroupByTime(g *writeGroup) {
 	bounds := x.gapBounds()
 	for _, c := range g.byTime {
@@ -200,9 +207,9 @@ func (x *matcher) assignGroupByTime(g *writeGroup) {
 	}
 }
 
-// assignMismatch pairs the last acknowledged write of a group with its last commit, although the
-// reply does not fit. One violation, "the reply differs", says more than two: a write without a
-// commit and a commit without a write.
+// assignMismatch pairs the only unassigned acknowledged write of a group with the only unassigned
+// commit, although the reply does not fit. The single violation "the reply differs" is more helpful
+// than two violations, one for a write without a commit and one for a commit without a write.
 func (x *matcher) assignMismatch(g *writeGroup) {
 	if x.ambiguous {
 		return

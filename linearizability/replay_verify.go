@@ -25,7 +25,7 @@ func (x *matcher) verify(g *writeGroup) {
 	}
 }
 
-// report records a violation. uncertain: another assignment may not have it.
+// report records a violation. uncertain says that a different assignment might avoid it.
 func (x *matcher) report(uncertain bool, format string, args ...any) {
 	if uncertain && x.ambiguous {
 		x.found.noteTime(args)
@@ -35,9 +35,9 @@ func (x *matcher) report(uncertain bool, format string, args ...any) {
 	x.found.add(format, args...)
 }
 
-// tooManyCommits reports whether the group has more commits than writes in every assignment, times
-// left aside. A write with a reply can only have a commit with that output; one without a reply can
-// have any.
+// tooManyCommits reports whether every possible assignment leaves a commit of the group without a
+// write, even if times are ignored. A write with a reply can match only a commit with the same
+// output, and a write without a reply can match any commit.
 func (x *matcher) tooManyCommits(g *writeGroup) bool {
 	surplus := map[Output]int{}
 	for _, c := range g.commits {
@@ -57,8 +57,8 @@ func (x *matcher) tooManyCommits(g *writeGroup) bool {
 	return withoutReply < 0
 }
 
-// enoughCommits reports whether, times left aside, there is a commit for each write of the group
-// with the reply of o.
+// enoughCommits reports whether, ignoring times, the group has a matching commit for each write
+// that got the same reply as o.
 func (x *matcher) enoughCommits(g *writeGroup, o *Operation) bool {
 	commits, writes := 0, 0
 	for _, c := range g.commits {
@@ -74,7 +74,8 @@ func (x *matcher) enoughCommits(g *writeGroup, o *Operation) bool {
 	return commits >= writes
 }
 
-// comparable is an output without the revision where a reply may leave it out.
+// comparable returns the output without its revision if a reply may omit the revision, so that
+// replies and commits can be compared.
 func (x *matcher) comparable(out Output) Output {
 	if out.Result == OK || x.model == Register {
 		out.Revision = 0
@@ -85,14 +86,15 @@ func (x *matcher) comparable(out Output) Output {
 // violationLog collects the violations of one key.
 type violationLog struct {
 	violations []string
-	// visibleAt is when the first of them became visible: the return time of the operation that
-	// shows it, nanoseconds; UnknownTime if no operation does.
+	// visibleAt is when the first violation became visible, in nanoseconds. It is the return time
+	// of the operation that shows the violation, or UnknownTime if there is no such operation.
 	visibleAt int64
 }
 
 func newViolationLog() violationLog { return violationLog{visibleAt: UnknownTime} }
 
-// add records a violation. It shows once the last operation among args has returned.
+// add records a violation. The violation becomes visible when the last of the operations among args
+// returns.
 func (l *violationLog) add(format string, args ...any) {
 	l.noteTime(args)
 	l.violations = append(l.violations, fmt.Sprintf(format, args...))

@@ -90,8 +90,8 @@ func writeSummaryPage(w io.Writer, h History, r Report) error {
 	return t.Execute(w, p)
 }
 
-// outcomeRows counts operations by kind. NotApplied are those with a result, which a condition
-// refused; Failed are those without.
+// outcomeRows counts the outcomes of each kind of operation. An operation that was not applied
+// counts as NotApplied if it has a result, such as a failed condition, and as Failed otherwise.
 func outcomeRows(h History) []outcomeRow {
 	var rows []outcomeRow
 	for _, kind := range []Kind{Put, Create, Update, CAS, Delete, Get, List} {

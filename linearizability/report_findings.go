@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// UnknownTime is Finding.At where nobody knows when it happened.
+// UnknownTime is the value of Finding.At if the time of the failure is not known.
 const UnknownTime = math.MaxInt64
 
 // Finding is one failure of a run. The report's page lists the findings first.
@@ -24,7 +24,8 @@ const (
 	maxShownFinding = 400 // bytes of text
 )
 
-// findings are those of the caller and one for each key in violation, by time.
+// findings returns r.Findings together with one finding for each key that has a violation, sorted
+// by time.
 func (r Report) findings() []Finding {
 	list := slices.Clone(r.Findings)
 	for i := range r.Keys {

@@ -148,8 +148,8 @@ func lastReturned(history []Operation) *Operation {
 	return last
 }
 
-// latest gives the n operations of a history that returned last, in order of call. Those of unknown
-// outcome count by their call.
+// latest returns the n operations of a history that returned last, in order of call. For an
+// operation with an unknown outcome, the call time is used as its return time.
 func latest(history []Operation, n int) []Operation {
 	order := make([]int, len(history))
 	for i := range order {

@@ -14,16 +14,16 @@ import (
 // searcher looks for linearizations with porcupine, within limits.
 type searcher struct {
 	model   Model
-	memory  int64 // for one search, bytes
-	workers int   // that share the memory
+	memory  int64 // limit for one search, in bytes
+	workers int   // number of concurrent searches, among which the total memory is divided
 	timeout time.Duration
 }
 
-// search looks for a linearization of the operations of one key, in order of call. limit says why
-// the verdict is Undecided.
+// search looks for a linearization of the operations of one key, which must be in order of call. If
+// the verdict is Undecided, limit says why.
 func (s searcher) search(ctx context.Context, history []Operation) (verdict Verdict, limit Limit) {
-	// First without the writes whose effect nobody saw, which is fast. Only if that finds no order,
-	// with them.
+	// First search without the writes whose effect nobody saw, because that is fast. Include them
+	// only if that search finds no linearization.
 	p := prepare(s.model, history, true)
 	verdict, limit = s.solve(ctx, p)
 	if !p.incomplete || verdict == Linearizable {
@@ -42,7 +42,7 @@ func (s searcher) solve(ctx context.Context, p *problem) (Verdict, Limit) {
 	b := &budget{ctx: ctx, limit: s.memory, each: p.configurationBytes()}
 	switch {
 	case porcupine.CheckEvents(p.porcupineModel(b), p.events()):
-		return Linearizable, "" // complete, even if the last step reached a limit
+		return Linearizable, "" // a linearization was found, so it does not matter if the last step reached a limit
 	case b.stopped.Load() && (b.used.Load() > b.limit || ctx.Err() == nil):
 		return Undecided, MemoryLimit
 	case b.stopped.Load():
@@ -84,11 +84,11 @@ func mebibytes(n int64) string { return fmt.Sprintf("%.4g MiB", float64(n)/(1<<2
 // each group have taken effect.
 type searchState struct {
 	state
-	applied string // two bytes for each group; empty before the first
+	applied string // a two-byte count for each group; empty while all counts are 0
 }
 
-// maxGroupCount is what two bytes can count. Unknown writes of a group beyond it are tried in any
-// order, which costs time but is as correct.
+// maxGroupCount is the limit of a two-byte count. The unknown writes of a group beyond this limit
+// are tried in every order, which is slower but still correct.
 const maxGroupCount = 1 << 16
 
 func (s searchState) count(group int) int {
@@ -138,7 +138,7 @@ func (p *problem) porcupineModel(b *budget) porcupine.Model {
 			if x.(searchState) != y.(searchState) {
 				return false
 			}
-			b.used.Add(-b.each) // porcupine has this configuration already and does not keep a second
+			b.used.Add(-b.each) // porcupine already has this configuration, and does not store it again
 			return true
 		},
 		Hash:              func(s any) uint64 { return maphash.Comparable(seed, s.(searchState)) },
@@ -148,20 +148,19 @@ func (p *problem) porcupineModel(b *budget) porcupine.Model {
 }
 
 // budget limits the time and memory of one search. Porcupine keeps every configuration that it has
-// visited and has no memory limit of its own. Once the budget is spent, the model refuses every
-// step, and porcupine comes to its end. Safe for several goroutines: porcupine searches the keys of
-// a page in parallel.
+// visited, and has no memory limit of its own. Once the budget is spent, the model refuses every
+// step, which makes porcupine finish. A budget is safe for concurrent use.
 type budget struct {
 	ctx     context.Context
 	limit   int64 // bytes
-	each    int64 // of one configuration, bytes
+	each    int64 // estimated size of one configuration, in bytes
 	used    atomic.Int64
 	steps   atomic.Int64
 	stopped atomic.Bool
 }
 
-// configurationBytes estimates what porcupine keeps of one configuration: a bit for each operation,
-// the state, and its share of the map and the stack.
+// configurationBytes estimates the memory that porcupine needs for one configuration: one bit for
+// each operation, the state, and the overhead of its map and stack.
 func (p *problem) configurationBytes() int64 {
 	bitset := int64(len(p.ops)+63) / 64 * 8
 	return bitset + 2*int64(p.groups) + 320

@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// narrowIntervals uses the revisions in the replies. In every linearization, operations that were
-// returned a revision take effect in the order of these revisions, the write of a revision before
-// those that observed it. So an operation can't take effect before one that precedes it in this
-// order was called, nor after one that follows it has returned. Times of an example:
+// narrowIntervals shortens the intervals in which operations can take effect, using the revisions
+// in the replies. In every linearization, operations that returned a revision take effect in the
+// order of these revisions, and the write of a revision comes before the operations that observed
+// it. An operation therefore cannot take effect before any predecessor in this order was called, or
+// after any successor has returned. An example:
 //
 //	             called, returned   after lowerBounds   after upperBounds
 //	put a -> @1  1, 9               1, 9                1, 3
@@ -77,8 +78,8 @@ func (r revised) compare(other revised) int {
 	return -1
 }
 
-// byRevision gives the operations whose reply has a revision, in its order. Operations of one group
-// have no order among themselves.
+// byRevision groups the operations whose reply has a revision, and returns the groups in the order
+// in which they take effect. The order of the operations within a group is not known.
 func (p *problem) byRevision() (groups [][]revised) {
 	var all []revised
 	for i := range p.ops {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// shortestViolation gives the shortest prefix of a history, by time, that is a violation. The whole
-// history must be one. Operations that are pending at the end of the prefix are of unknown outcome
-// in it. Every prefix of a linearizable history is linearizable, so the end can be found by
-// bisection. When ctx ends or memory runs out, the result is the shortest prefix found by then.
+// shortestViolation returns the shortest prefix of a history, by time, that is a violation. The
+// whole history must be a violation. Operations that are pending at the end of the prefix get an
+// unknown outcome. Every prefix of a linearizable history is linearizable, so bisection can find
+// the end. If ctx ends or memory runs out, the result is the shortest prefix found so far.
 func (s searcher) shortestViolation(ctx context.Context, history []Operation) []Operation {
 	var ends []int64
 	for _, o := range history {
@@ -29,14 +29,14 @@ func (s searcher) shortestViolation(ctx context.Context, history []Operation) []
 			}
 		}
 	}
-	// Contradictions that need no search are found at once, so they narrow the range first.
+	// Contradictions that need no search are cheap to find, so use them first to narrow the range.
 	if prepare(s.model, history, false).impossible {
 		bisect(func(prefix []Operation) bool { return prepare(s.model, prefix, false).impossible })
 	}
 	deadline, limited := ctx.Deadline()
 	bisect(func(prefix []Operation) bool {
 		ctx := ctx
-		if limited { // one hard prefix must not use up the time of all
+		if limited { // one hard prefix must not use up all of the remaining time
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4)
 			defer cancel()
@@ -63,8 +63,8 @@ func prefixOf(history []Operation, end int64) []Operation {
 	return kept
 }
 
-// inPrefix reports whether the prefix up to a time has the operation. A pending read is left out:
-// it says nothing.
+// inPrefix reports whether the operation belongs to the prefix that ends at the given time. A read
+// that is still pending then does not belong to it, because it carries no information yet.
 func (o *Operation) inPrefix(end int64) bool {
 	return o.Call <= end && (o.Kind != Get || o.Return <= end)
 }

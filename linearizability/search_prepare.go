@@ -8,22 +8,23 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The search needs time exponential in the number of operations whose order it has to guess. So
-// prepare first works out what is true in every linearization of the history:
+// The search takes time that is exponential in the number of operations whose order it has to
+// guess. To reduce that number, prepare first derives these facts:
 //
-//   - A write without a reply took effect if somebody read a value that only this write wrote, and
-//     did so before that read returned.
-//   - Operations whose reply has a revision take effect in the order of the revisions. This
-//     narrows their intervals; see narrowIntervals.
+//   - A write without a reply took effect if a read returned a value that only this write wrote.
+//     The write took effect before that read returned.
+//   - Operations whose reply has a revision take effect in the order of the revisions. This narrows
+//     their intervals; see narrowIntervals.
 //   - A value that was read but never written is a violation.
-//   - Of several unknown writes that do the same, the one called first can always come first.
+//   - Equivalent writes with an unknown outcome are interchangeable, so the search only needs to
+//     try them in order of call.
 
 // problem is the history of one key, ready for the search.
 type problem struct {
 	model      Model
 	ops        []preparedOp
-	groups     int  // of interchangeable writes
-	incomplete bool // writes were left out: that the rest has no linearization proves nothing
+	groups     int  // number of groups of interchangeable writes
+	incomplete bool // some writes were omitted, so finding no linearization does not prove a violation
 	impossible bool // there is no linearization; no search is needed
 }
 
@@ -41,9 +42,9 @@ type preparedOp struct {
 
 const noGroup = -1
 
-// prepare turns a history, in order of call, into a search problem. With omitUnobserved it leaves
-// out the writes of which nobody knows whether they took effect. If the rest is linearizable, so is
-// the whole history: the writes left out can take effect after everything else.
+// prepare turns a history, in order of call, into a search problem. If omitUnobserved is set, it
+// omits the writes for which it is not known whether they took effect. If the rest is linearizable,
+// then so is the whole history, because the omitted writes can take effect after everything else.
 func prepare(m Model, history []Operation, omitUnobserved bool) *problem {
 	p := &problem{model: m}
 	values := valuesOf(history)
@@ -77,8 +78,8 @@ func prepare(m Model, history []Operation, omitUnobserved bool) *problem {
 type knowledge int
 
 const (
-	replied    knowledge = iota // its reply says it
-	observed                    // the reply was lost, but a read returned the value that only it wrote
+	replied    knowledge = iota // the reply says whether it took effect
+	observed                    // the reply was lost, but a read returned a value that only this write wrote
 	unobserved                  // it may take effect at any time after its call, or never
 )
 
@@ -92,8 +93,8 @@ func classify(o *Operation, values map[string]valueUse) knowledge {
 	return unobserved
 }
 
-// observedBy makes a write without a reply one that was applied, before the first read of its value
-// returned.
+// observedBy marks a write without a reply as applied, and ends its interval when the first read of
+// its value returned.
 func (o *preparedOp) observedBy(use valueUse) {
 	applied := *o.Operation
 	applied.Outcome, applied.Output = Applied, Output{Result: OK, Revision: use.revision}
@@ -103,8 +104,8 @@ func (o *preparedOp) observedBy(use valueUse) {
 // valueUse says how a history uses one value.
 type valueUse struct {
 	writes, reads int
-	firstReturn   int64  // of the reads, nanoseconds
-	revision      uint64 // that this read returned
+	firstReturn   int64  // earliest return of a read of the value, in nanoseconds
+	revision      uint64 // the revision that this earliest read returned
 	compared      bool   // it is the expected value of some write
 }
 
@@ -162,9 +163,10 @@ func (g *grouper) add(o *Operation, use valueUse) (group, rank int) {
 	return group, rank
 }
 
-// events is the history as porcupine takes it. At one time calls come before returns, as intervals
-// are closed. Calls at one time are in the order in which the search should try them: by revision,
-// then those without a revision, then the unknown writes.
+// events converts the history into porcupine's events. At equal times, calls come before returns,
+// because intervals include their ends. Calls with equal times are in the order in which the search
+// should try them: first by revision, then the operations without a revision, and then the unknown
+// writes.
 func (p *problem) events() []porcupine.Event {
 	type event struct {
 		time     int64

@@ -2,9 +2,10 @@ package linearizability
 
 import "github.com/kvorum/kvorum/linearizability/internal/format"
 
-// A snapshot is a listing whose keys are all of one moment. It is checked as a get of each key,
-// like other listings, but over a shorter interval: the moments at which all keys can have been as
-// shown. What other replies say of the revisions of a key bounds them, as in narrowIntervals:
+// A snapshot is a listing whose keys were all read at the same moment. Like other listings, it is
+// checked as one get for each key, but over a shorter interval: the time during which all keys can
+// have had the listed revisions. The revisions in other replies bound this interval, as in
+// narrowIntervals:
 //
 //	                  called, returned
 //	put a -> @1       1, 2
@@ -12,17 +13,19 @@ import "github.com/kvorum/kvorum/linearizability/internal/format"
 //	put b -> @1       5, 6
 //	snapshot a@1 b@1  0, 9
 //
-// The key a was at revision 1 until 4 at the latest, and b not before 5. So there was no such
-// moment, though each key alone was as shown at some time between 0 and 9.
+// Key a had revision 1 until time 4 at the latest, and key b did not have revision 1 before time 5.
+// The snapshot is therefore impossible, although each key on its own had the listed revision at
+// some time between 0 and 9.
 
-// moment is an interval, nanoseconds, with the keys that bound it.
+// moment is the interval in which a snapshot can have been taken, in nanoseconds, with the keys
+// that determine its ends.
 type moment struct {
 	from, to       int64
 	fromKey, toKey string
 }
 
-// momentOf gives the interval in which a snapshot was taken. It is empty, to being before from, if
-// there was no such moment.
+// momentOf returns the interval in which a snapshot can have been taken. If the snapshot is
+// impossible, to is less than from.
 func (s *splitter) momentOf(o *Operation) moment {
 	m := moment{from: o.Call, to: o.Return}
 	for _, item := range o.Listing.Items {
@@ -36,8 +39,9 @@ func (s *splitter) momentOf(o *Operation) moment {
 	return m
 }
 
-// bound uses what another operation on a key says. A write of the revision shown, and whoever saw
-// an earlier one, took effect before the snapshot; whoever wrote or saw a later one, after it.
+// bound narrows the interval using another operation on a listed key. The write of the listed
+// revision, and any operation with an earlier revision, took effect before the snapshot. Any
+// operation with a later revision took effect after it.
 func (m *moment) bound(o *Operation, shown Item) {
 	r := revised{op: &preparedOp{Operation: o}}
 	if !r.read() {
@@ -51,8 +55,10 @@ func (m *moment) bound(o *Operation, shown Item) {
 	}
 }
 
-// narrowSnapshot gives a snapshot the interval of its moment. If two keys leave none, that is a
-// violation of the one that is shown too old. If one key leaves none, its gets will tell.
+// narrowSnapshot shortens a snapshot's interval to the time in which it can have been taken. If the
+// bounds from two different keys leave no such time, it records a violation for the key whose
+// listed state is too old. If a single key leaves no such time, the check of that key's gets finds
+// the violation.
 func (s *splitter) narrowSnapshot(o *Operation) {
 	m := s.momentOf(o)
 	if m.from <= m.to {

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// part is the part of a history that belongs to one key, as both methods check it: reads and writes
-// of that key only, no listings, and one write for each idempotency key.
+// part is the history of one key, in the form that the search and the replay check. It contains
+// only reads and writes of that key, no listings, and one write for each idempotency key.
 type part struct {
 	key     string
 	history []Operation  // in order of call
 	found   violationLog // violations that need no search
 	commits []Commit     // in order of execution; see attachCommits
-	// noMoment: a snapshot shows this key together with a later state of another one.
+	// noMoment says that a snapshot shows an old state of this key together with a later state of
+	// another key.
 	noMoment bool
 
 	commitViolations []string // found while the commits were ordered
@@ -27,7 +28,8 @@ type splitter struct {
 	lists  []Operation
 }
 
-// split leaves out the operations that say nothing, counts them, and divides the others by key.
+// split divides the history by key. It drops weak reads and operations that carry no information,
+// and counts them in r.
 func (r *Report) split(history []Operation) map[string]*part {
 	s := splitter{report: r, byKey: map[string]*part{}}
 	for _, o := range history {
@@ -51,11 +53,11 @@ func (s *splitter) add(o Operation) {
 	case o.Output.Result == "" && (o.Kind.reads() || o.Outcome == NotApplied):
 		s.report.Dropped++
 		if !o.Kind.reads() {
-			s.of(o.Key) // so that listings are checked for this key, too
+			s.of(o.Key) // register the key, so that listings are checked for it too
 		}
 		return
 	case o.Outcome == Unknown:
-		o.Return = NoReturn // also if its client recorded when it stopped waiting
+		o.Return = NoReturn // even if the client recorded when it stopped waiting
 	}
 	s.report.Judged++
 	if o.Kind == List {
@@ -74,8 +76,8 @@ func (s *splitter) of(key string) *part {
 	return p
 }
 
-// splitLists turns each listing into one get for each key that it covers. It covers the keys that
-// the history names anywhere; all others were absent all the time.
+// splitLists turns each listing into one get for each key that it covers. Only keys that occur
+// somewhere in the history are considered, because all other keys were always absent.
 func (s *splitter) splitLists() {
 	if len(s.lists) == 0 {
 		return
@@ -86,7 +88,7 @@ func (s *splitter) splitLists() {
 		}
 	}
 	keys := slices.Sorted(maps.Keys(s.byKey))
-	for i := range s.lists { // before gets are made of any of them
+	for i := range s.lists { // narrow all snapshots before any listing is turned into gets
 		if s.lists[i].Listing.Snapshot {
 			s.narrowSnapshot(&s.lists[i])
 		}

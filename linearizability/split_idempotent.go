@@ -6,9 +6,9 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// mergeIdempotent makes one write of all operations that share an idempotency key. It took effect
-// at most once, after the first of them was called and before the first reply. All replies must be
-// the same.
+// mergeIdempotent merges all operations with the same idempotency key into one write. That write
+// took effect at most once, between the first call and the first reply. All replies must be the
+// same.
 func (p *part) mergeIdempotent() {
 	byIdempotencyKey := map[string][]Operation{}
 	var order []string
@@ -30,10 +30,10 @@ func (p *part) mergeIdempotent() {
 	p.history = kept
 }
 
-// merge makes one write of the attempts under one idempotency key. Where the replies contradict
-// each other, it records a violation and keeps the attempts as they are.
+// merge merges the attempts with one idempotency key into one write. If their replies contradict
+// each other, it records a violation and returns the attempts unchanged.
 func (p *part) merge(attempts []Operation) []Operation {
-	var first *Operation // to return with a reply
+	var first *Operation // the attempt whose reply arrived first
 	for i := range attempts {
 		if o := &attempts[i]; o.Output.Result != "" && (first == nil || o.Return < first.Return) {
 			first = o
@@ -58,15 +58,15 @@ func (p *part) merge(attempts []Operation) []Operation {
 			// not every reply to a delete has the revision
 			write.Output.Revision = max(write.Output.Revision, o.Output.Revision)
 		}
-		if same { // a different write without a reply was never executed: the key was taken
+		if same { // a different write without a reply was never executed, because the idempotency key was in use
 			write.Call = min(write.Call, o.Call)
 		}
 	}
 	return []Operation{write}
 }
 
-// mergeWithoutReply merges equal writes. Of different writes under one key nobody knows which was
-// executed, so all of them stay.
+// mergeWithoutReply merges equal attempts, none of which has a reply. If different writes used the
+// same idempotency key, it is not known which one was executed, so all of them are kept.
 func mergeWithoutReply(attempts []Operation) (merged []Operation) {
 	for _, o := range attempts {
 		i := slices.IndexFunc(merged, func(m Operation) bool { return m.Kind == o.Kind && m.Input == o.Input })

@@ -44,19 +44,19 @@ type KeyReport struct {
 	Search    Verdict     // of the search alone
 	StoppedBy Limit       // why Search is Undecided; "" otherwise
 	Replay    Verdict     // of the replay alone; "" without Options.Commits
-	Reasons   []string    // why not Linearizable, as text; may be empty if Prefix shows it
+	Reasons   []string    // why the verdict is not Linearizable; may be empty if Prefix shows the reason
 	History   []Operation // what was checked, in order of call
 	Unknown   int         // how many of them are of unknown outcome
-	// Prefix is the shortest prefix of History, by time, that is a violation, as far as the time
-	// was enough to find it. Its last return is the moment at which the violation becomes visible.
-	// Nil unless Search is Violation.
+	// Prefix is the shortest prefix of History, by time, that is a violation, or the shortest one
+	// that was found within the time limit. Its last return is the moment at which the violation
+	// becomes visible. Prefix is nil unless Search is Violation.
 	Prefix []Operation
 
-	visibleAt int64 // without a Prefix: when a violation becomes visible, or UnknownTime
+	visibleAt int64 // when the violation becomes visible, or UnknownTime; used only if Prefix is nil
 }
 
-// violating is the part of History that shows the violation, as far as that is known; otherwise all
-// of it.
+// violating returns the prefix of History that shows the violation, or all of History if no such
+// prefix is known.
 func (k *KeyReport) violating() []Operation {
 	switch {
 	case k.Prefix != nil:
@@ -86,17 +86,17 @@ type Report struct {
 	Verdict    Verdict
 	Operations int // in the history
 	Judged     int // of those: the operations that were checked
-	Dropped    int // not checked, as they say nothing: writes that were not applied, reads that failed
-	Weak       int // not checked, as they asked for less than linearizable
+	Dropped    int // not checked because they carry no information: failed reads, and writes not applied without a result
+	Weak       int // not checked because they asked for a weaker consistency than linearizable
 	// Keys has the most severe verdicts first, and among equal verdicts the shortest history.
 	Keys    []KeyReport
 	Elapsed time.Duration
 	Start   int64    // first call of the history, nanoseconds; times in texts and pages count from it
-	Reasons []string // why not Linearizable, where no key says it
+	Reasons []string // reasons for the verdict that do not belong to a particular key
 
 	// The fields below are for the caller of Check: it may set them before it writes the report.
 
-	// Advice says, a line each, how undecided keys may be decided.
+	// Advice suggests how to get a verdict for the undecided keys, with one suggestion per line.
 	Advice []string
 	// Headline says how the whole run ended, for example "vacuous: only 12 writes". The page begins
 	// with it, so that the verdict on the history is not taken for the verdict on the run.

@@ -17,7 +17,7 @@ type Admin struct {
 	shard       wire.Shard
 	opt         Options
 	traffic     *traffic
-	isPreparing atomic.Bool // a split
+	isPreparing atomic.Bool // PrepareSplit is running
 }
 
 // Status describes this replica. It never fails.
@@ -28,21 +28,23 @@ func (a *Admin) Status(context.Context) (wire.NodeStatus, error) {
 	return status, nil
 }
 
-// Transfer hands the shard's leadership to the member to, or to any member if to is "", and returns
-// who leads then. Only the leader can do it, unless to leads already.
+// Transfer hands the shard's leadership to the node named to, or to the best voter if to is "", and
+// returns the new leader. This replica must be the leader, unless the node named to is the leader
+// already.
 func (a *Admin) Transfer(ctx context.Context, to string) (wire.TransferReply, error) {
 	from := a.controller.Leader()
 	if err := a.controller.TransferLeadership(ctx, to); err != nil {
 		return wire.TransferReply{}, err
 	}
 	if to == "" {
-		to = a.controller.Leader() // it has waited until this replica knows
+		to = a.controller.Leader() // TransferLeadership has waited until this replica knows the new leader
 	}
 	return wire.TransferReply{Shard: a.shard, From: from, Leader: to}, nil
 }
 
-// WaitLeader waits until this replica has applied an entry of a later term than after and knows the
-// leader, at most wait. The leader itself serves requests from that moment on.
+// WaitLeader waits until this replica knows the leader and has applied an entry whose term is
+// greater than after. From that moment on, the leader serves requests. If that takes longer than
+// wait, WaitLeader returns an empty leader and no error.
 func (a *Admin) WaitLeader(ctx context.Context, after uint64, wait time.Duration) (kv.Leadership, error) {
 	waiting, cancel := context.WithTimeout(ctx, min(wait, maxTableWait))
 	defer cancel()
@@ -73,8 +75,8 @@ func (a *Admin) Loads(ctx context.Context, during time.Duration) (kv.Weights, er
 	return a.traffic.measure(ctx, during)
 }
 
-// PrepareSplit implements kv.ReplicaAdmin. It goes on if the caller gives up, so that the next call
-// finds the work done.
+// PrepareSplit implements kv.ReplicaAdmin. It ignores the context and finishes even if the caller
+// gives up, so that the next call finds the work done.
 func (a *Admin) PrepareSplit(_ context.Context, leaving store.PlaceSet) error {
 	if !a.isPreparing.CompareAndSwap(false, true) {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is still preparing a split: try again", a.shard)
@@ -84,8 +86,9 @@ func (a *Admin) PrepareSplit(_ context.Context, leaving store.PlaceSet) error {
 	return nil
 }
 
-// ChangeSplit carries out a command of a split. It may be repeated. CommandPlanSplit returns the
-// split with the number of the new shard and the epoch. This replica must lead.
+// ChangeSplit executes one step of a split. Repeating a step is safe. For CommandPlanSplit, the
+// returned split has the new shard's number and the epoch filled in. This replica must be the
+// leader.
 func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split store.Split) (store.Split, error) {
 	applied, err := a.controller.Propose(ctx, store.Command{Kind: kind, Split: &split})
 	if err != nil {
@@ -100,7 +103,7 @@ func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split s
 	case store.Uninitialised:
 		return split, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
 	default:
-		return split, wire.Errorf(wire.CodeConflict, "shard %d can't split like this now: it has just split, or another split of it is not finished", split.Parent)
+		return split, wire.Errorf(wire.CodeConflict, "shard %d cannot perform this split now: it has just split, or another split of the shard is not finished", split.Parent)
 	}
 }
 

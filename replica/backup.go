@@ -16,7 +16,7 @@ func (r *Replica) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpH
 	if err != nil {
 		return nil, kv.DumpHeader{}, err
 	}
-	if view.HasLocks() && !acceptLocks { // another shard may have executed its part already
+	if view.HasLocks() && !acceptLocks { // another shard may already have executed its part of the transaction
 		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeBackupDisturbed, "transactions were under way at each attempt to read all shards at one moment: try again")
 	}
 	if _, known := view.Identity(); !known {
@@ -62,6 +62,6 @@ func (a *Admin) PrepareRestore(ctx context.Context, baseRevision store.Revision)
 	case store.Uninitialised:
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
 	default:
-		return wire.Errorf(wire.CodeConflict, "shard %d is not empty: restore into a new cluster; a restore that was interrupted can go on only with the same backup, and only if nobody else has written since", a.shard)
+		return wire.Errorf(wire.CodeConflict, "shard %d is not empty: restore into a new cluster; a restore that was interrupted can be resumed only with the same backup, and only if nobody else has written since", a.shard)
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// batchWindow is how many writes of one batch are under way at once: two full log entries, so that
-// the proposer always has the next one ready, and one batch can't fill its queue.
+// batchWindow limits how many writes of one batch are in progress at once. It is enough for two
+// full log entries, so the proposer always has the next entry ready, but a single batch cannot fill
+// the proposer's queue.
 const batchWindow = kv.MaxAutoBatch
 
 // ExecuteBatch implements kv.Replica.
@@ -29,16 +30,16 @@ func (r *Replica) ExecuteBatch(ctx context.Context, requests []*kv.Request, o kv
 		}
 		b.runInOrder(ctx)
 	} else if err := b.runAtOnce(ctx); err != nil && !needsLeader {
-		return nil, err // another replica may answer all of it
+		return nil, err // the batch has only reads, so another replica can answer all of it
 	}
 	return newResults(requests, b.results, r.slow, first), nil
 }
 
-// termStartWait is how long a new leader may take to apply an entry of its term.
+// termStartWait is how long a batch waits for a new leader to apply an entry of its term.
 const termStartWait = time.Second
 
-// awaitTermStart waits until this replica, which has just been elected, can answer reads. A batch
-// that did not wait would have its gets refused one by one.
+// awaitTermStart waits until this replica can answer reads, in case it has only just been elected.
+// Without this wait, each get of the batch would be refused individually.
 func (r *Replica) awaitTermStart(ctx context.Context) error {
 	if r.controller.Leading() {
 		return nil
@@ -51,25 +52,27 @@ func (r *Replica) awaitTermStart(ctx context.Context) error {
 	return nil
 }
 
-// batchRun is one call of ExecuteBatch. Its writes share log entries, and its gets share a
-// linearizable read. A write that seems to be a no-op counts as a get: see controller.Propose.
+// batchRun holds the state of one call of ExecuteBatch. The writes of the batch share log entries,
+// and its gets share one linearizable read. A write that appears to change nothing is treated like
+// a get: see controller.Propose.
 type batchRun struct {
 	replica  *Replica
 	options  kv.BatchOptions
 	requests []*kv.Request
 	results  []kv.Result
 
-	writes []batchWrite // not yet awaited, in order
+	writes []batchWrite // writes that were started and not yet awaited, in order
 	gets   []int        // positions of the requests that wait for the read
 
 	// These are nil in an auto-batch.
-	readKeys map[string]bool     // the keys of gets
-	numbers  map[sequence]uint64 // the last number of each sequence
+	readKeys map[string]bool     // the keys that the current phase will read
+	numbers  map[sequence]uint64 // the last sequence number that was used in each sequence
 	// noOps has the commands of the writes that wait for the read, by position in the batch.
 	noOps map[int]store.Command
 }
 
-// sequence names the writes with rising numbers under one idempotency key in one slot.
+// sequence identifies a series of writes that have the same idempotency key, belong to the same
+// slot, and carry increasing sequence numbers.
 type sequence struct {
 	key  string
 	slot store.Slot
@@ -81,13 +84,14 @@ type batchWrite struct {
 	proposal *controller.Proposal
 }
 
-// runAtOnce executes an auto-batch, and returns the error of its read. Commands are not marked as
-// batched: their idempotency keys use the capacity for single writes.
+// runAtOnce executes an auto-batch, whose requests are independent and need no order. It returns
+// the error of the shared read. The commands are not marked as Batched, so their idempotency keys
+// count against the capacity for single writes.
 func (b *batchRun) runAtOnce(ctx context.Context) error {
 	for i, req := range b.requests {
 		b.start(ctx, i, req.Command())
 	}
-	defer b.awaitWrites(ctx, len(b.writes)) // the read does not wait for them
+	defer b.awaitWrites(ctx, len(b.writes)) // deferred, so that the read runs while the writes are in flight
 	if len(b.gets) == 0 {
 		return nil
 	}
@@ -105,7 +109,8 @@ func (b *batchRun) runAtOnce(ctx context.Context) error {
 	return err
 }
 
-// answerAtOnce answers a request from the view, unless that would delay the others.
+// answerAtOnce answers a request of an auto-batch from the view. If the answer would delay the
+// other requests, it tells the client to send this request on its own instead.
 func (b *batchRun) answerAtOnce(at int, view *store.View, read wire.Receipt) {
 	req := b.requests[at]
 	_, locked := view.LockedBy(req.Key)
@@ -125,15 +130,15 @@ func (b *batchRun) sendAlone(at int, reason string) {
 	b.results[at] = kv.Result{Err: kv.SendAlone(reason)}
 }
 
-// runInOrder works in phases. A phase awaits all its writes and then answers all its gets, so that
-// a get sees every write before it. A write to a key that the phase is to read ends the phase
-// first, so that no get sees a later write.
+// runInOrder executes a batch in phases. A phase first waits for all its writes and then answers
+// all its gets, so that each get sees every earlier write. A write to a key that the current phase
+// will read starts a new phase, so that no get sees a later write.
 func (b *batchRun) runInOrder(ctx context.Context) {
 	b.readKeys, b.numbers = map[string]bool{}, map[sequence]uint64{}
 	b.noOps = map[int]store.Command{}
 	for i, req := range b.requests {
 		if ctx.Err() != nil {
-			b.results[i].Err = wire.Errorf(wire.CodeOverloaded, "the batch's time was up before this operation was started: send it again, in a smaller batch")
+			b.results[i].Err = wire.Errorf(wire.CodeOverloaded, "the batch timed out before this operation was started: send it again, in a smaller batch")
 			continue
 		}
 		if !req.Operation.Reads() && b.readKeys[string(req.Key)] {
@@ -150,9 +155,10 @@ func (b *batchRun) runInOrder(ctx context.Context) {
 	b.endPhase(ctx)
 }
 
-// nextCommand makes a command with what only its batch knows: that it came with others, and the
-// sequence number of the write before it. If that one gets lost, the state machine refuses this
-// one. Otherwise a repeat of the lost one would be taken for a duplicate.
+// nextCommand returns the command for req, with the two fields that depend on the batch: Batched,
+// and After, the sequence number of the previous write in the same sequence. If that previous write
+// is lost, After makes the state machine refuse this write too. Otherwise a retry of the lost write
+// would be mistaken for a duplicate, because a higher number would already have been applied.
 func (b *batchRun) nextCommand(req *kv.Request) store.Command {
 	command := req.Command()
 	command.Batched = len(b.requests) > 1
@@ -173,13 +179,15 @@ func (b *batchRun) commandAt(at int) store.Command {
 	return b.noOps[at]
 }
 
-// hasMoved reports whether another shard has got a key, which then is in the sequence of that one.
+// hasMoved reports whether the key has moved to another shard. A write to such a key belongs to
+// that shard's sequence, not to this shard's.
 func (b *batchRun) hasMoved(key []byte) bool {
 	view := b.replica.controller.View()
 	return !view.Owns(key) && view.Ownership().MovedTo(store.PlaceOf(key)) != 0
 }
 
-// start proposes a request, or leaves it to the read. It may wait: see batchWindow.
+// start proposes a write, or adds a get or an apparent no-op to the requests that the shared read
+// will answer. If batchWindow writes are in progress, it first waits for the older half of them.
 func (b *batchRun) start(ctx context.Context, at int, command store.Command) (proposed bool) {
 	c := b.replica.controller
 	if b.requests[at].Operation.Reads() || c.IsNoOp(&command) && (b.options.Auto || !writesKey(b.writes, command.Key)) {
@@ -221,15 +229,16 @@ func (b *batchRun) awaitWrites(ctx context.Context, n int) {
 		case result.Reply.Code != wire.CodeLocked:
 		case b.options.Auto:
 			b.sendAlone(w.at, "a transaction holds the key")
-		case !writesKey(b.writes[i+1:], w.command.Key): // a later write may have been executed already
+		case !writesKey(b.writes[i+1:], w.command.Key): // retry the locked write, unless a later write to the same key may already have been executed
 			result.Reply, result.Err = b.replica.write(ctx, b.requests[w.at], w.command)
 		}
 	}
 	b.writes = append(b.writes[:0], b.writes[n:]...)
 }
 
-// runGets answers all gets of the phase from one view. A new view is needed only after a write that
-// seemed to be a no-op is none, because another client has written in the meantime.
+// runGets answers all gets of the phase from one view. An apparent no-op can turn out to have an
+// effect because another client has written in the meantime. runGets then executes that write, and
+// reads a new view for the remaining gets.
 func (b *batchRun) runGets(ctx context.Context) {
 	r, keys := b.replica, make([][]byte, len(b.gets))
 	for i, at := range b.gets {
@@ -254,7 +263,8 @@ func (b *batchRun) runGets(ctx context.Context) {
 	b.gets = b.gets[:0]
 }
 
-// answerFromView answers a get or a no-op. It reports false for a write that has an effect.
+// answerFromView answers a get, or a write that changes nothing, from the view. It returns false if
+// the request is a write that would have an effect.
 func (b *batchRun) answerFromView(at int, view *store.View, read wire.Receipt) bool {
 	r, req, result := b.replica, b.requests[at], &b.results[at]
 	if req.Operation.Reads() {

@@ -28,10 +28,11 @@ func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	return r.answerRead(req, view, read)
 }
 
-// readUnexpired is readUnlocked for rows that a client gets: keys, or without them all of interest.
-// If a linearizable read finds one past its deadline, it reads again after the leader has written
-// its time to the log. This replica must not leave out the row by itself: another one, with a
-// slower clock, could show it again.
+// readUnexpired is like readUnlocked, but also handles rows that are past their deadline. It checks
+// the given keys, or, if there are none, all keys for which isOfInterest returns true. If a
+// linearizable read finds such a row, it has the leader write its time to the log, and then reads
+// again. The replica must not simply hide the row, because a later read at a replica with a slower
+// clock could show the row again.
 func (r *Replica) readUnexpired(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool, keys ...[]byte) (*store.View, wire.Receipt, error) {
 	view, read, err := r.readUnlocked(ctx, o, isOfInterest)
 	if err != nil || o.Consistency == wire.Stale || o.Consistency == wire.Bounded {
@@ -57,7 +58,8 @@ func (r *Replica) answerRead(req *kv.Request, view *store.View, read wire.Receip
 	return reply, nil
 }
 
-// setExpiry adds to a reply when its key expires. The arguments are those of store.Row.
+// setExpiry sets the fields of a reply that say when the key expires. expires and deadline are the
+// fields of store.Row.
 func (r *Replica) setExpiry(reply *kv.Reply, expires, deadline uint64) {
 	switch {
 	case deadline > 0:
@@ -68,8 +70,9 @@ func (r *Replica) setExpiry(reply *kv.Reply, expires, deadline uint64) {
 	}
 }
 
-// readable checks that the shard owns the key in the view that is read. Otherwise the sender
-// has an old slot table. It counts the read.
+// readable returns an error unless the shard owns the key in the given view; such an error means
+// that the sender has an outdated slot table. On success it counts the read in the traffic
+// statistics.
 func (r *Replica) readable(view *store.View, key []byte) error {
 	if _, known := view.Identity(); !known {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
@@ -81,20 +84,21 @@ func (r *Replica) readable(view *store.View, key []byte) error {
 	return nil
 }
 
-// notOwner refuses a key in a slot that a shard does not own. movedTo is the shard that it handed
-// the key to; 0 if it never had it. The refusal names all that went there of the slot: the router
-// must keep the writes of one slot to one shard together, or their sequence numbers would overtake
-// each other.
+// notOwner returns the error for a key that the shard does not own. movedTo is the shard to which
+// the key was handed over, or 0 if this shard never owned the key. The error lists all buckets of
+// the slot that moved to that shard, not just the key's bucket. The router needs that to keep a
+// slot's writes to one shard together; otherwise writes with sequence numbers could overtake each
+// other.
 func notOwner(shard wire.Shard, view *store.View, slot store.Slot, movedTo wire.Shard) *wire.Error {
-	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d is not shard %d's at epoch %d", slot, shard, view.Epoch())
+	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d does not belong to shard %d at epoch %d", slot, shard, view.Epoch())
 	if movedTo != 0 {
 		refusal.Code, refusal.MovedTo, refusal.Moved = wire.CodeSlotMoved, movedTo, view.Ownership().HandedTo(movedTo).InSlot(slot).String()
 	}
 	return refusal
 }
 
-// write waits for all that a write may need: a read if it is a no-op, the log, and the end of a
-// transaction that holds its key.
+// write executes a write and waits for its result. That may include waiting for a read (if the
+// write is a no-op), for the log, and for a transaction that has locked the key.
 func (r *Replica) write(ctx context.Context, req *kv.Request, command store.Command) (kv.Reply, error) {
 	applied, err := r.proposeUntilUnlocked(ctx, command, kv.WaitForLocks)
 	if err != nil {
@@ -144,8 +148,8 @@ func (r *Replica) answerWrite(req *kv.Request, applied kv.Applied) (kv.Reply, er
 	return reply, nil
 }
 
-// notForShard is the error if this shard does not execute such commands: because another one has
-// the key, or because it is being set up.
+// notForShard returns an error if the result says that this shard could not execute the command,
+// because another shard owns the key or because this shard is still being set up.
 func (r *Replica) notForShard(result store.Result) error {
 	switch result.Code {
 	case store.NotOwner:
@@ -156,12 +160,12 @@ func (r *Replica) notForShard(result store.Result) error {
 	return nil
 }
 
-// Leads reports whether this replica takes itself for the leader. It may be wrong for a moment:
-// then proposals fail.
+// Leads reports whether this replica believes that it is the leader. The answer may briefly be
+// wrong, in which case proposals fail.
 func (r *Replica) Leads() bool { return r.controller.Leader() == r.controller.Node() }
 
-// notLeading is the error for what only the leader can do. It names the leader, if this replica
-// knows another one.
+// notLeading returns the error for a request that only the leader can execute. The error names the
+// leader, if this replica knows that another node leads.
 func (r *Replica) notLeading() error {
 	refusal := &wire.Error{Code: wire.CodeMisdirected, Detail: "node " + r.controller.Node() + " does not lead"}
 	if leader := r.controller.Leader(); leader != r.controller.Node() {

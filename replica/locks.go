@@ -8,9 +8,10 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// unlocked waits until no transaction holds a key of interest that held it in view, and returns a
-// view in which that is so. Such a transaction may have been executed as far as its client knows,
-// and the row may still be the old one. One that locks the key later was not executed when the read
+// unlocked waits until the locks that view shows on the keys of interest have been released, and
+// returns a view from after that. The wait is necessary because the client of such a transaction
+// may already have been told that it committed, while the row here still has its old value. Locks
+// that are taken later can be ignored, because their transactions had not committed when the read
 // began.
 func (r *Replica) unlocked(ctx context.Context, view *store.View, isOfInterest func(key []byte) bool) (*store.View, error) {
 	if !view.HasLocks() {

@@ -9,18 +9,19 @@ import (
 
 // Options of a replica.
 type Options struct {
-	Budget     *budget.Budget // of what clients make this process hold; required
-	Version    string         // of the program, for the status
+	Budget     *budget.Budget // limits the memory that this process holds on behalf of clients; required
+	Version    string         // the program's version, reported in the status
 	APIAddress string         // where clients reach this node, for the status
-	// Late: the node was serving when this replica was made. It stays ready while the replica
-	// catches up for the first time.
+	// Late is true if the node was already serving requests when this replica was created. The node
+	// then stays ready while the replica catches up for the first time.
 	Late bool
-	// ClusterID tells clusters of one name apart; default: made from the disks of shard 0's members
+	// ClusterID distinguishes clusters that have the same name. By default it is derived from the
+	// disk ids of the members of shard 0.
 	ClusterID string
 }
 
-// Replica implements kv.Replica on top of a controller. Besides its calls it has two goroutines
-// while keys are watched.
+// Replica implements kv.Replica on top of a controller. It runs two background goroutines while any
+// keys are watched.
 type Replica struct {
 	admin      *Admin
 	controller *controller.Controller
@@ -28,11 +29,11 @@ type Replica struct {
 	opt        Options
 	slow       *slowReplies
 	watches    watches
-	trackValue func(w kv.Connection, size int64) (sent func()) // slow.trackValue, made once
+	trackValue func(w kv.Connection, size int64) (sent func()) // the method value slow.trackValue, stored to avoid an allocation per read
 	traffic    traffic
 }
 
-// New makes the replica of c.
+// New returns a Replica that executes requests through c.
 func New(c *controller.Controller, opt Options) *Replica {
 	r := &Replica{
 		controller: c,
@@ -57,10 +58,10 @@ func (r *Replica) NotReady() []string {
 // Close waits for the end of all watches. The controller must be closed first.
 func (r *Replica) Close() { r.watches.joined.Wait() }
 
-// Admin has the calls that observe and manage the replica.
+// Admin returns the methods that monitor and manage the replica.
 func (r *Replica) Admin() *Admin { return r.admin }
 
-// Target is the replica as the router and the peer API call it.
+// Target returns the kv.Target through which the router and the peer API call this replica.
 func (r *Replica) Target() kv.Target {
 	return kv.Target{Shard: r.shard, Node: r.controller.Node(), Replica: r, Admin: r.admin, Local: r.controller}
 }
@@ -68,7 +69,8 @@ func (r *Replica) Target() kv.Target {
 // Controller is the replication controller of the replica.
 func (r *Replica) Controller() *controller.Controller { return r.controller }
 
-// SlotUsage describes what the shard owns of each slot.
+// SlotUsage returns the number of keys, bytes and operations for each slot of which the shard owns
+// at least a part.
 func (r *Replica) SlotUsage() (all []kv.SlotUsage) {
 	view := r.controller.View()
 	for slot := range view.Places().Slots {

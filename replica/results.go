@@ -7,11 +7,12 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// results implements kv.ShardResults. Its values are shared with the store.
+// results implements kv.ShardResults. The values in it are not copies: they share their memory with
+// the store.
 type results struct {
 	requests   []*kv.Request
 	incomplete bool
-	reply      *slowReply // nil: there are no values
+	reply      *slowReply // nil if no result has a value
 
 	mu struct {
 		sync.Mutex
@@ -20,7 +21,7 @@ type results struct {
 	}
 }
 
-// newResults takes over results whose values are from view or newer ones.
+// newResults takes ownership of all. The values in all must come from view or from newer views.
 func newResults(requests []*kv.Request, all []kv.Result, slow *slowReplies, view *store.View) *results {
 	s, hasValues := &results{requests: requests}, false
 	s.mu.all = all
@@ -42,13 +43,14 @@ func (s *results) Next() (kv.Reply, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := s.mu.all[s.mu.next]
-	s.mu.all[s.mu.next].Reply.Value = nil // keep no value that was handed out
+	s.mu.all[s.mu.next].Reply.Value = nil // drop the reference, so that the value can be freed once it is sent
 	s.mu.next++
 	return next.Reply, next.Err
 }
 
-// drop turns the gets that were not sent yet into failures, when the store needs the memory of
-// their values. An increment has a value, too, but it was applied and must say so.
+// drop replaces the results of gets that were not sent yet with errors. It is called when the
+// memory for their values is needed. The result of an increment also has a value, but is kept,
+// because the increment was applied and must be reported as such.
 func (s *results) drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

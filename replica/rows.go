@@ -15,9 +15,9 @@ import (
 // viewRows iterates over the rows of one immutable view, in order. It ends early with an error
 // if the client reads slowly and the store needs the memory of the view.
 type viewRows struct {
-	view     atomic.Pointer[store.View] // nil once it was taken away
+	view     atomic.Pointer[store.View] // nil once slowReplies has dropped the view to free memory
 	reply    *slowReply
-	keys     store.Selection // After is the last key that was taken
+	keys     store.Selection // keys.After is the last key that was read from the view
 	keysOnly bool
 	// see Controller.ExpiresIn
 	expiresIn func(expires uint64) time.Duration
@@ -27,8 +27,8 @@ type viewRows struct {
 	done      bool         // the view has no more rows
 }
 
-// How much is taken from the view at once: so many rows, or fewer once they have so many bytes.
-// The values are not copied.
+// Rows are read from the view in chunks. A chunk ends after rowsChunk rows or rowsChunkBytes bytes,
+// whichever comes first. The values are not copied.
 const (
 	rowsChunk      = 256
 	rowsChunkBytes = 64 << 10
@@ -105,7 +105,7 @@ func (s *viewRows) Next() (entry wire.Entry, more bool, err error) {
 
 // fill takes the next chunk from the view. The chunk is empty if there are no more rows.
 func (s *viewRows) fill() error {
-	clear(s.chunk) // keep no rows that were handed out
+	clear(s.chunk) // drop the references to rows that were already returned
 	s.chunk, s.next = s.chunk[:0], 0
 	if s.done || s.left == 0 {
 		return nil
@@ -120,7 +120,8 @@ func (s *viewRows) fill() error {
 		entry := s.entryOf(key, row)
 		s.chunk = append(s.chunk, entry)
 		size += len(key) + len(entry.Value)
-		// The scan goes on while this is true. If it then finds no more rows, it stays true.
+		// The scan continues while the chunk has room. If the rows run out first, done stays true,
+		// which correctly marks the end of the view.
 		s.done = len(s.chunk) < want && size < rowsChunkBytes
 		return s.done
 	})

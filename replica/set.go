@@ -9,14 +9,13 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Set has the replicas of one node, at most one of each shard. They may come and go while it is
-// used.
+// Set holds the replicas of one node, at most one per shard. It is safe for concurrent use.
 type Set struct {
-	sorted atomic.Pointer[[]*Replica] // by shard; never changed, only replaced
-	mu     sync.Mutex                 // held by those who replace it
+	sorted atomic.Pointer[[]*Replica] // sorted by shard; the slice is never modified, only replaced
+	mu     sync.Mutex                 // held while sorted is replaced
 }
 
-// All returns the replicas, by shard.
+// All returns the replicas, sorted by shard.
 func (s *Set) All() []*Replica {
 	if all := s.sorted.Load(); all != nil {
 		return *all
@@ -26,7 +25,7 @@ func (s *Set) All() []*Replica {
 
 // Get returns the replica of a shard; nil if the node has none.
 func (s *Set) Get(shard wire.Shard) *Replica {
-	for _, r := range s.All() { // few: a search is not faster
+	for _, r := range s.All() { // a node has so few replicas that a binary search would not be faster
 		if r.shard == shard {
 			return r
 		}
@@ -34,7 +33,7 @@ func (s *Set) Get(shard wire.Shard) *Replica {
 	return nil
 }
 
-// Add adds a replica. The set must have none of its shard.
+// Add adds a replica. The set must not already contain a replica of the same shard.
 func (s *Set) Add(r *Replica) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,7 +42,7 @@ func (s *Set) Add(r *Replica) {
 	s.sorted.Store(&all)
 }
 
-// Remove removes a replica. Requests that it has begun go on.
+// Remove removes a replica from the set. Requests that the replica is executing continue.
 func (s *Set) Remove(r *Replica) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +58,7 @@ func (s *Set) Target(shard wire.Shard) (kv.Target, bool) {
 	return kv.Target{}, false
 }
 
-// Targets returns all replicas, by shard.
+// Targets returns the targets of all replicas, sorted by shard.
 func (s *Set) Targets() (all []kv.Target) {
 	for _, r := range s.All() {
 		all = append(all, r.Target())

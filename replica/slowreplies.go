@@ -27,32 +27,32 @@ type slowReplies struct {
 
 	mu struct {
 		sync.Mutex
-		replies   []*slowReply   // in progress, oldest first; nil: ended
+		replies   []*slowReply   // replies in progress, oldest first; an element is nil if its reply has ended
 		ended     int            // how many of replies are nil
 		views     *budget.Holder // memory for the rows that only old views keep
-		scheduled bool           // check will run
+		scheduled bool           // a timer for the next check is running
 	}
 }
 
 const checkInterval = 100 * time.Millisecond
 
-// slowReply is a reply in progress. all.mu guards all fields but all.
+// slowReply is a reply in progress. Its fields, except for the field all, are guarded by all.mu.
 type slowReply struct {
 	all *slowReplies
-	at  int // position in all.mu.replies; -1: ended
+	at  int // position in all.mu.replies, or -1 after the reply has ended
 
-	// of a listing or batch
-	view *store.View // the view with its rows; nil: it was taken away
+	// These fields are set for a listing or batch.
+	view *store.View // the view that holds the reply's rows; nil once it was dropped
 	drop func()      // makes the reply forget the view and its rows
 	// oldRows measures the view of a listing, and is nil for a batch. Only check calls its method.
 	oldRows *store.OldRows
 
-	// of a single value
-	w      kv.Connection  // nil: this is a listing or batch
+	// These fields are set for a reply with a single value.
+	w      kv.Connection  // nil for a listing or batch
 	size   int64          // of the value, in bytes
-	held   *budget.Holder // memory for the value; nil: not taken from the budget yet
+	held   *budget.Holder // the budget charged for the value; nil until it is charged
 	checks int            // how many checks have found it in progress
-	cut    bool           // the connection was told to end, for lack of memory
+	cut    bool           // checkValue has set a write deadline in the past, for lack of memory
 }
 
 func newSlowReplies(b *budget.Budget, present func() *store.View) *slowReplies {
@@ -61,7 +61,7 @@ func newSlowReplies(b *budget.Budget, present func() *store.View) *slowReplies {
 	return s
 }
 
-// begin registers a reply. end must follow.
+// begin registers a reply. The caller must call end when the reply is finished.
 func (s *slowReplies) begin(r *slowReply) *slowReply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +98,7 @@ func (r *slowReply) end() {
 	if r.held != nil {
 		r.held.Close()
 	}
-	if r.cut { // the reply may have been complete by then: the connection can serve other requests
+	if r.cut { // the reply may have been complete anyway, so clear the deadline for the connection's next request
 		_ = r.w.SetWriteDeadline(time.Time{})
 	}
 }
@@ -176,9 +176,9 @@ func (s *slowReplies) compact() {
 	s.mu.replies, s.mu.ended = left, 0
 }
 
-// checkValue takes a value's size from the budget when it is seen for the second time. If that
-// fails it closes the connection. The handler may set a new deadline at the same moment: then the
-// next check closes it.
+// checkValue charges the value to the budget once two checks have found the reply in progress. If
+// the value does not fit, checkValue aborts the connection by setting a write deadline in the past.
+// If the handler overwrites that deadline at the same moment, the next check sets it again.
 func (r *slowReply) checkValue() {
 	r.checks++
 	if r.checks < 2 || r.held != nil {
@@ -190,11 +190,11 @@ func (r *slowReply) checkValue() {
 		return
 	}
 	r.cut = true
-	// not every ResponseWriter has deadlines
+	// Ignore the error, because not every ResponseWriter supports deadlines.
 	_ = r.w.SetWriteDeadline(time.Unix(1, 0))
 }
 
-// errDropped is the error of a listing or batch whose view was taken away.
+// errDropped returns the error for a listing or batch whose view was dropped to free memory.
 func errDropped() error {
-	return wire.Errorf(wire.CodeOverloaded, "so much was written since this reply began that this node has no memory for the old values: ask for the rest anew")
+	return wire.Errorf(wire.CodeOverloaded, "so much was written since this reply began that this node has no memory for the old values: send a new request for the rest")
 }

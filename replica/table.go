@@ -14,12 +14,13 @@ import (
 
 var errNoTable = wire.Errorf(wire.CodeMisdirected, "only the replicas of shard 0 hold the table")
 
-// maxTableWait bounds a long poll, so that a lost one does not stay unnoticed.
+// maxTableWait limits the duration of a long poll, so that a lost connection does not go unnoticed.
 const maxTableWait = time.Minute
 
-// Table waits until this replica of shard 0 has applied a table newer than version after, at most
-// wait, and returns the table that it has. Others use it only to find a shard: what a shard owns,
-// its own state machine knows.
+// Table waits until this replica of shard 0 has applied a slot table whose version is greater than
+// after, but no longer than wait. It then returns the table that the replica has. The table may be
+// out of date. That is safe because callers use it only to find a shard, and each shard's own state
+// machine decides which keys the shard owns.
 func (a *Admin) Table(ctx context.Context, after uint64, wait time.Duration) (wire.Table, error) {
 	if a.shard != 0 {
 		return wire.Table{}, errNoTable
@@ -30,7 +31,7 @@ func (a *Admin) Table(ctx context.Context, after uint64, wait time.Duration) (wi
 		table, known := v.Table()
 		return known && table.Version > after
 	})
-	if err != nil && waiting.Err() == nil { // its view never changes any more: ask another one
+	if err != nil && waiting.Err() == nil { // the replica is closing and its view will never change again, so the caller must ask another replica
 		return wire.Table{}, wire.Errorf(wire.CodeNotReady, "this replica is closing")
 	}
 	if err != nil {
@@ -169,8 +170,9 @@ func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
 	}
 }
 
-// checkDraining refuses a removal that was delayed, or planned with an old table. The state machine
-// cannot do that: entries in existing logs must keep their effect.
+// checkDraining refuses to remove a node that is not draining. Such a request was delayed, or was
+// planned with an outdated table. The check is not part of the state machine, because that would
+// change the effect of entries in existing logs.
 func (a *Admin) checkDraining(ctx context.Context, name string) error {
 	table, err := a.ConfirmedTable(ctx)
 	if slices.ContainsFunc(table.Nodes, func(n wire.Node) bool { return n.Name == name && !n.Draining }) {
@@ -200,9 +202,9 @@ func (a *Admin) ChangeToken(ctx context.Context, change kv.TokenChange) error {
 	case store.OK:
 		return nil
 	case store.TokenExists:
-		return wire.Errorf(wire.CodeConflict, "there is a token of the name %s: choose another name, or revoke that one first", kv.Quote(t.Name))
+		return wire.Errorf(wire.CodeConflict, "a token named %s already exists: choose another name, or revoke that token first", kv.Quote(t.Name))
 	case store.TooManyTokens:
-		return wire.Errorf(wire.CodeConflict, "there are %d tokens, or the prefixes of this one have more than %d bytes: that is the limit", store.MaxTokens, store.MaxTokenPermissions)
+		return wire.Errorf(wire.CodeConflict, "a limit is exceeded: a cluster can have at most %d tokens, and the prefixes of one token can have at most %d bytes", store.MaxTokens, store.MaxTokenPermissions)
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}

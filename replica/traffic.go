@@ -12,7 +12,7 @@ import (
 // traffic counts the reads and writes of single keys that this replica has answered.
 type traffic struct {
 	bySlot  [store.SlotCount]atomic.Uint64
-	byPlace atomic.Pointer[placeCounts] // nil except during measure, as it needs a hash of each key
+	byPlace atomic.Pointer[placeCounts] // set only while measure runs, because counting by bucket requires hashing each key
 }
 
 type placeCounts [store.PlaceCount]atomic.Uint32
@@ -24,7 +24,8 @@ func (t *traffic) count(key []byte) {
 	}
 }
 
-// countTransaction counts the operations of a step that executes or locks them.
+// countTransaction counts the operations of a transaction, if c is a command that executes them or
+// locks their keys.
 func (t *traffic) countTransaction(c *store.Command) {
 	if c.Kind == store.CommandTransact || c.Kind == store.CommandPrepare || c.Kind == store.CommandCommit {
 		for i := range c.Transaction.Then {
@@ -33,8 +34,8 @@ func (t *traffic) countTransaction(c *store.Command) {
 	}
 }
 
-// measure counts by place for some time. A call that overlaps with an earlier one shares its
-// counts.
+// measure counts operations by bucket for the given duration. If another call is already measuring,
+// both calls share the same counters.
 func (t *traffic) measure(ctx context.Context, during time.Duration) (kv.Weights, error) {
 	counts := new(placeCounts)
 	for !t.byPlace.CompareAndSwap(nil, counts) {
@@ -46,7 +47,7 @@ func (t *traffic) measure(ctx context.Context, during time.Duration) (kv.Weights
 	return counts.after(ctx, during)
 }
 
-// after returns the counts after some time.
+// after waits for the given time and then returns the counts.
 func (c *placeCounts) after(ctx context.Context, wait time.Duration) (kv.Weights, error) {
 	select {
 	case <-time.After(wait):

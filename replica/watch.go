@@ -12,22 +12,24 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// watches tells watchers what changes in a shard. While there are any, one goroutine looks at each
-// new view, so that a change costs the same work however many watchers it does not concern.
+// watches delivers the changes of a shard to its watchers. While there are any watchers, one
+// goroutine examines each new view and looks up the watchers of each changed key. The cost of a
+// change therefore does not depend on the number of watchers of other keys.
 type watches struct {
 	controller *controller.Controller
 	shard      wire.Shard
 
 	mu struct {
 		sync.Mutex
-		seen    *store.View // all its changes were passed on
+		seen    *store.View // the newest view whose changes have all been delivered
 		byKey   map[string]map[*watch]struct{}
 		byStart map[string]map[*watch]struct{} // by prefix
-		lengths map[int]int                    // how many prefixes have this length
+		lengths map[int]int                    // for each length, the number of watched prefixes of that length
 		count   int
 		running bool
 		closed  bool
-		// bytes of the changes since all watches were told the position
+		// sincePosition is the size in bytes of the changes since the position was last sent to all
+		// watches.
 		sincePosition uint64
 	}
 	joined sync.WaitGroup
@@ -39,7 +41,8 @@ type watch struct {
 	queue *kv.WatchQueue
 }
 
-// needsMoreThan reports whether the watch asks for a value that a change does not have any more.
+// needsMoreThan reports whether the watch asks for previous values, but the change no longer has
+// its previous value.
 func (o *watch) needsMoreThan(c *store.Change) bool { return o.query.Previous && c.LacksOldValue() }
 
 func (w *watches) init(c *controller.Controller, shard wire.Shard) {
@@ -56,7 +59,8 @@ type subscription struct {
 
 // Watch implements kv.Replica.
 func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.WatchQueue) (kv.Subscription, error) {
-	// so that this replica has everything that the watcher may have seen at another one
+	// Read linearizably, so that this replica has every change that the watcher may already have
+	// seen at another replica.
 	view, _, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
 		return nil, err
@@ -72,7 +76,7 @@ func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.Watc
 		start, isKnown = view.SeenUpTo(query.After)
 	}
 	added := &watch{query, queue}
-	missed, complete := added.changesSince(start, view) // outside of the mutex: it may read many rows
+	missed, complete := added.changesSince(start, view) // called without the mutex, because it may read many rows
 	if !isKnown || !complete {
 		return nil, errWatchGap()
 	}
@@ -82,13 +86,15 @@ func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.Watc
 	return subscription{&r.watches, added, start}, nil
 }
 
-// changesSince reports false if the view cannot give all that the watch asks for.
+// changesSince returns the changes after the given revision that match the watch. It returns false
+// if the view no longer has all of them, or lacks previous values that the watch asks for.
 func (o *watch) changesSince(after store.Revision, view *store.View) ([]*store.Change, bool) {
 	changes, complete := view.ChangesSince(after, o.query.Keys, o.query.Places)
 	return changes, complete && !slices.ContainsFunc(changes, o.needsMoreThan)
 }
 
-// begin adds a watch that has missed these changes up to a revision.
+// begin registers a watch. missed holds the changes up to the revision upTo that the watcher has
+// not seen. begin queues them first, followed by any changes since upTo.
 func (w *watches) begin(added *watch, missed []*store.Change, upTo store.Revision) *wire.Error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -115,17 +121,18 @@ func (w *watches) begin(added *watch, missed []*store.Change, upTo store.Revisio
 	return nil
 }
 
-// position says how far the changes were passed on.
+// position returns an update that tells a watcher up to which revision all changes have been
+// delivered.
 func (w *watches) position() kv.WatchUpdate {
 	return kv.WatchUpdate{Position: &store.ShardRevision{Shard: w.shard, Revision: w.mu.seen.Revision()}}
 }
 
 func errClosing() *wire.Error {
-	return wire.Errorf(wire.CodeDraining, "this replica is being closed: go on at another one")
+	return wire.Errorf(wire.CodeDraining, "this replica is being closed: resume the watch at another replica")
 }
 
 func errWatchGap() *wire.Error {
-	return wire.Errorf(wire.CodeWatchGap, "this position is too old, or of other data: the changes since then are not kept; begin anew without it")
+	return wire.Errorf(wire.CodeWatchGap, "the changes since this position are not available, because it is too old or belongs to other data: start a new watch without a position")
 }
 
 func (o subscription) Start() store.Revision { return o.start }
@@ -136,7 +143,8 @@ func (o subscription) Close() {
 	o.all.remove(o.w)
 }
 
-// RequestPosition pushes the present position, behind all changes up to it.
+// RequestPosition queues the current position for the watcher, after all changes up to that
+// position.
 func (o subscription) RequestPosition() {
 	o.all.mu.Lock()
 	defer o.all.mu.Unlock()
@@ -146,7 +154,8 @@ func (o subscription) RequestPosition() {
 	}
 }
 
-// add registers a watch. The caller holds mu, as for all methods below that do not lock it.
+// add registers a watch. The caller must hold mu. The same applies to all methods below that do not
+// lock mu themselves.
 func (w *watches) add(added *watch) {
 	keys := added.query.Keys
 	groups := w.groupsOf(keys)
@@ -192,7 +201,7 @@ func (w *watches) remove(gone *watch) {
 	}
 }
 
-// run passes on changes until there are no watches.
+// run delivers changes until no watches are left, or until the controller closes.
 func (w *watches) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -201,7 +210,7 @@ func (w *watches) run() {
 		changed := w.controller.Changed()
 		w.mu.Lock()
 		if w.mu.count == 0 {
-			w.mu.running, w.mu.seen = false, nil // keeps no old view
+			w.mu.running, w.mu.seen = false, nil // do not keep an old view in memory
 			w.mu.Unlock()
 			return
 		}
@@ -244,7 +253,7 @@ func (w *watches) endIf(f func(*watch) *wire.Error) {
 	})
 }
 
-// passOn tells the watchers of all changes up to the present view.
+// passOn delivers all changes up to the current view to their watchers.
 func (w *watches) passOn() {
 	before, now := w.mu.seen, w.controller.View()
 	if now == before || w.mu.count == 0 {
@@ -267,14 +276,16 @@ func (w *watches) passOn() {
 	w.refreshPositions()
 }
 
-// All watches get the position after a quarter of the changes that a replica keeps.
+// All watches are sent the current position whenever the changes since the last time amount to a
+// quarter of the history that a replica keeps, but to at least minBytesPerPosition.
 const (
 	positionsPerHistory = 4
 	minBytesPerPosition = 64 << 10
 )
 
-// refreshPositions lets a quiet watch go on after a split or at another replica, however much was
-// written to other keys.
+// refreshPositions periodically sends the current position to all watches. Without it, the position
+// of a watch whose keys rarely change would fall out of the history when other keys are written.
+// The watch could then not resume after a split or at another replica.
 func (w *watches) refreshPositions() {
 	if w.mu.sincePosition < max(w.controller.WatchHistoryBytes()/positionsPerHistory, minBytesPerPosition) {
 		return
@@ -286,7 +297,7 @@ func (w *watches) refreshPositions() {
 
 func (w *watches) passOnChange(c *store.Change) {
 	key, place := c.Key(), store.PlaceOf(c.Key())
-	var whole, noPrevious *kv.KeyChange // all watchers share these two
+	var whole, noPrevious *kv.KeyChange // the change with and without its previous value, shared by all watchers
 	tell := func(group map[*watch]struct{}) {
 		for o := range group {
 			if !o.query.Places.Has(place) {
@@ -337,7 +348,7 @@ func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
 	return change
 }
 
-// ownsAll returns an error if the shard does not own one of the places.
+// ownsAll returns an error unless the shard owns all the given buckets.
 func (w *watches) ownsAll(view *store.View, places store.PlaceSet) *wire.Error {
 	if foreign := places.Without(view.Places()); foreign != "" {
 		return notOwner(w.shard, view, foreign.First().Slot(), view.Ownership().MovedTo(foreign.First()))
@@ -345,16 +356,19 @@ func (w *watches) ownsAll(view *store.View, places store.PlaceSet) *wire.Error {
 	return nil
 }
 
-// A replica that is cut off from its shard, or was removed from it, gets no changes. Its watchers
-// would get heartbeats and believe that nothing changes. So while there are watches, the replica
-// confirms that it is up to date. If it cannot, they end, and go on at another replica.
+// A replica that is cut off from its shard, or was removed from it, receives no changes. Its
+// watchers would still get heartbeats, and would believe that nothing has changed. So while there
+// are watches, the replica regularly confirms that it is up to date. If it cannot, it ends the
+// watches, and they resume at another replica.
 const (
 	confirmInterval = 2 * time.Second
-	// maxUnconfirmed is longer than an election, which should not end all watches.
+	// maxUnconfirmed is how long confirmations may fail before the watches are ended. It is longer
+	// than an election, so that an election does not end all watches.
 	maxUnconfirmed = 10 * time.Second
 )
 
-// confirmLoop runs until ctx ends. Its cost does not depend on the number of watches.
+// confirmLoop checks every confirmInterval that the replica is up to date, until ctx ends. Its cost
+// does not depend on the number of watches.
 func (w *watches) confirmLoop(ctx context.Context) {
 	ticker := time.NewTicker(confirmInterval)
 	defer ticker.Stop()
@@ -374,7 +388,7 @@ func (w *watches) confirmLoop(ctx context.Context) {
 }
 
 func (w *watches) endUnconfirmed(cause error) {
-	reason := wire.Errorf(wire.CodeNotReady, "this replica may miss changes: go on at another one (%v)", cause)
+	reason := wire.Errorf(wire.CodeNotReady, "this replica may miss changes: resume the watch at another replica (%v)", cause)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.endIf(func(*watch) *wire.Error { return reason })

@@ -15,34 +15,37 @@ import (
 )
 
 const (
-	// between two searches while a node has a reason for them
+	// searchInterval is the pause between searches while the node has a reason to search.
 	searchInterval = 2 * time.Second
-	// between two searches of the leader of shard 0: a node may not know that its table is old
+	// leaderSearchInterval is how often the leader of shard 0 searches even without a reason,
+	// because another node may not know that its slot table is out of date.
 	leaderSearchInterval = 15 * time.Second
-	// how long the address of a node that has called is kept
+	// callerLifetime is how long this node remembers the address of a node that has contacted it.
 	callerLifetime    = time.Minute
 	contactTimeout    = time.Second
 	maxContactsAtOnce = 32
 )
 
-// addressSearch finds nodes that have moved. A node registers new addresses at the leader of shard
-// 0. If a majority has moved, none is elected until the nodes have found each other. The rules:
+// addressSearch finds nodes whose addresses have changed. Normally a node registers its new
+// addresses with the leader of shard 0. But if a majority of that shard's nodes has moved, no
+// leader can be elected until the nodes have found each other. The rules are:
 //
-//  1. A search calls all addresses that the node knows, and all that those nodes know, and so on.
-//  2. A node that is called remembers the caller's address, and searches, too. So it is enough if
-//     one of two nodes knows the other.
-//  3. An address counts only if the node itself has answered there, with the cluster's id and the
-//     name and disk id in the slot table.
-//  4. The address in the slot table comes first. Another process with the same disk id runs on an
-//     old copy of the data directory.
+//  1. A search contacts every address that the node knows, then every address that those nodes
+//     know, and so on.
+//  2. A node that is contacted remembers the caller's address and starts a search of its own. So
+//     two nodes find each other if either knows the other's address.
+//  3. An address is accepted only if the node itself has answered there, with the cluster's ID and
+//     with the name and disk ID that the slot table lists.
+//  4. If the node also answers at its address in the slot table, that address wins. Any other
+//     process with the same disk ID must be running on an old copy of the data directory.
 type addressSearch struct {
 	dir     *Directory
 	seeds   []string
-	isAsked atomic.Bool // by rule 2
+	isAsked atomic.Bool // another node's call has requested a search (rule 2)
 
 	mu struct {
 		sync.Mutex
-		callers map[string]time.Time // by address: its last call
+		callers map[string]time.Time // the time of the last call from each address
 	}
 }
 
@@ -69,8 +72,8 @@ func (s *addressSearch) run(ctx context.Context) {
 	}
 }
 
-// needsOthers reports whether a local replica has no leader, or this node has moved and could not
-// register yet.
+// needsOthers reports whether this node needs to find other nodes: either a local replica has no
+// leader, or this node has moved and has not yet been able to register its new address.
 func (s *addressSearch) needsOthers(self wire.Node) bool {
 	listed, _ := s.dir.Routing().Node(self.Name)
 	hasNoLeader := func(local kv.Target) bool { return local.Local.Leader() == "" }
@@ -104,7 +107,7 @@ func (s *addressSearch) callers() []string {
 	return slices.Collect(maps.Keys(s.mu.callers))
 }
 
-// Table passes on the slot table that this node uses, so that any node can be a seed.
+// Table returns the slot table that this node uses, so that any node can serve as a seed.
 func (s *addressSearch) Table(context.Context) (wire.Table, error) {
 	if table := s.dir.Routing().Table; table.Version > 0 {
 		return table, nil
@@ -135,10 +138,11 @@ func (s *addressSearch) Contact(_ context.Context, caller kv.Contact) (kv.Contac
 	return own, nil
 }
 
-// callAll is rule 1, breadth first. It returns who has answered, by address.
+// callAll contacts all known addresses, and the addresses that those nodes know, breadth first
+// (rule 1). It returns the node that answered at each address.
 func (s *addressSearch) callAll(ctx context.Context, own kv.Contact) map[string]wire.Node {
 	queue, answered := slices.Clone(own.Addresses), map[string]wire.Node{}
-	own.Addresses = nil // a node that needs them calls back
+	own.Addresses = nil // not sent: a node that needs these addresses calls back for them
 	for next := 0; next < len(queue); {
 		some := queue[next:min(len(queue), next+maxContactsAtOnce)]
 		next += len(some)
@@ -159,8 +163,8 @@ func (s *addressSearch) callAll(ctx context.Context, own kv.Contact) map[string]
 	return answered
 }
 
-// call returns the contact of the node at an address; nil if there is none. It also takes over a
-// newer slot table.
+// call contacts the node at an address and returns its reply, or nil if the call fails. If that
+// node has a newer slot table, call fetches and installs it.
 func (s *addressSearch) call(ctx context.Context, address string, own kv.Contact) *kv.Contact {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
@@ -177,8 +181,9 @@ func (s *addressSearch) call(ctx context.Context, address string, own kv.Contact
 	return &reply
 }
 
-// moved applies rules 3 and 4, and returns the new addresses by node. It prefers the address that a
-// node gives for itself.
+// moved returns the new addresses of the nodes that have moved, by node name. It ignores an answer
+// with the wrong disk ID (rule 3), and nodes that still answer at their listed address (rule 4). If
+// a node answered at several addresses, moved prefers the address that the node reports as its own.
 func (s *addressSearch) moved(answered map[string]wire.Node) map[string]newAddress {
 	found := map[string]newAddress{}
 	for _, address := range slices.Sorted(maps.Keys(answered)) {
@@ -194,8 +199,9 @@ func (s *addressSearch) moved(answered map[string]wire.Node) map[string]newAddre
 	return found
 }
 
-// isVoter reports whether a node votes with a local replica. The stored slot table may lack it.
-// Then the replica checks its disk id.
+// isVoter reports whether the named node is a voter in the shard of a local replica. Such a node
+// may be missing from the stored slot table, so its disk ID cannot be checked here; the replica
+// checks it instead.
 func (s *addressSearch) isVoter(name string) bool {
 	return slices.ContainsFunc(s.dir.Locals(), func(local kv.Target) bool {
 		return slices.ContainsFunc(local.Local.Members(), func(m wire.Member) bool { return m.ID == name })

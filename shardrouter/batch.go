@@ -22,7 +22,7 @@ func (r *Router) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOpti
 type batch struct {
 	items  []kv.BatchItem
 	groups []*shardBatch
-	owner  []*shardBatch // of each item; nil if it has an error
+	owner  []*shardBatch // the group of each item; nil for an item that was refused beforehand
 	next   int
 }
 
@@ -69,14 +69,15 @@ func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
 	return nil
 }
 
-// admitToAutoBatch allows one group only, so that no operation waits for another shard.
+// admitToAutoBatch returns an error if req cannot be part of the auto-batch. All operations of an
+// auto-batch must belong to one shard, so that no operation waits for another shard.
 func (b *batch) admitToAutoBatch(req *kv.Request, shard wire.Shard) error {
 	switch {
 	case req.IdempotencyNumber > 0:
 		return wire.Invalid("an auto-batch has no order, so it takes no idempotency_number: leave out %s", wire.AutoBatchQuery)
 	case len(b.groups) == 0:
 	case shard != b.groups[0].shard:
-		return kv.SendAlone("the key is of another shard than the first one")
+		return kv.SendAlone("the key belongs to a different shard than the first key of the auto-batch")
 	case len(b.groups[0].requests) == kv.MaxAutoBatch:
 		return kv.SendAlone("the auto-batch is too long")
 	}
@@ -111,15 +112,15 @@ type shardBatch struct {
 	requests []*kv.Request
 
 	// After run, exactly one of these is set.
-	results kv.Results  // of one attempt; they go to the client as they come
-	kept    []kv.Result // of several attempts
-	err     error       // of all operations
+	results kv.Results  // if one attempt answered everything; streamed to the client as they arrive
+	kept    []kv.Result // if several attempts were needed; collected in memory
+	err     error       // if all operations failed with the same error
 
-	refused []int // with kept: positions of the operations that the next leader may accept
+	refused []int // indexes into kept of the refused operations that the next leader may accept
 }
 
-// run finds a replica by the rules of a single read or write. So a write is sent again only after
-// proof that it was not applied.
+// run executes the operations at a replica that it chooses by the same rules as for a single read
+// or write. So a write is sent again only after proof that it was not applied.
 func (g *shardBatch) run(ctx context.Context, shards *Shards) {
 	if g.options.Auto && !kv.HasWrites(g.requests) {
 		g.err = shards.Read(ctx, g.shard, g.attempt)
@@ -130,14 +131,15 @@ func (g *shardBatch) run(ctx context.Context, shards *Shards) {
 		g.err = err
 		return
 	}
-	for _, i := range g.refused { // there are none without an error
+	for _, i := range g.refused { // refused is empty if err is nil
 		g.kept[i].Err = err
 	}
 	g.resendMoved(ctx, shards)
 }
 
-// attempt sends the operations, or those that are left. If the replica refused some that the next
-// leader may accept, it returns a refusal.
+// attempt sends the operations to one replica; on a retry it sends only those that were refused. If
+// the replica refuses some operations that the next leader may accept, attempt returns a
+// "misdirected" error, so that Shards.Write retries.
 func (g *shardBatch) attempt(ctx context.Context, to kv.Target) error {
 	requests := g.requests
 	if g.kept != nil {
@@ -160,7 +162,8 @@ func (g *shardBatch) attempt(ctx context.Context, to kv.Target) error {
 	return nil
 }
 
-// keep reads the results of an attempt that did not answer everything.
+// keep stores the results of an attempt in g.kept, and sets g.refused to the operations that should
+// be sent to the next leader.
 func (g *shardBatch) keep(results kv.Results) {
 	defer results.Close()
 	if g.kept == nil {
@@ -179,7 +182,7 @@ func (g *shardBatch) keep(results kv.Results) {
 	})
 }
 
-// resendMoved makes a new batch of the operations whose keys another shard has now.
+// resendMoved sends the operations whose keys have moved to another shard again, as a new batch.
 func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 	var moved []kv.BatchItem
 	var positions []int
@@ -190,7 +193,7 @@ func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 	}
 	results, err := runBatch(ctx, shards, moved, g.options)
 	if err != nil {
-		return // they stay refused
+		return // the operations keep their refusals as their results
 	}
 	defer results.Close()
 	for _, i := range positions {
@@ -198,15 +201,19 @@ func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 	}
 }
 
-// repeatable returns the positions of the operations that another replica may execute now. The
-// result of each proves that it was not applied. Left out are:
+// repeatable returns the indexes of the operations that may now be sent to another replica. The
+// result of each proves that it was not applied. Even so, the following operations must not be
+// repeated:
 //
-//   - an operation after which another one on the same key was executed: the order would change
-//   - a write with an idempotency key after one whose outcome is unknown. If that one is lost, the
-//     client will repeat it, and its sequence number would make it look like a duplicate.
-//   - for the same reason, such a write after one with a sequence number that was refused here
+//   - An operation that is followed by an executed operation on the same key, because repeating it
+//     would change their order.
+//   - A write with an idempotency key that follows a write with an unknown outcome. If the earlier
+//     write was lost, the client will repeat it, and its lower sequence number would then make it
+//     look like a duplicate.
+//   - For the same reason, a write with an idempotency key that follows a refused write with a
+//     sequence number, if that write is not repeated here.
 func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
-	executed := map[string]int{} // the last position of each key
+	executed := map[string]int{} // for each key, the index of its last operation that had a final result
 	for i := range results {
 		if !kv.IsForAnotherReplica(results[i].Err) {
 			executed[string(requests[i].Key)] = i
@@ -243,12 +250,12 @@ func (g *shardBatch) next() (kv.Reply, error) {
 func (g *shardBatch) finalError(req *kv.Request, err error) error {
 	failed := wire.AsError(kv.FinalError(err))
 	switch {
-	case req.Operation.Reads() && failed.Outcome() == wire.Unknown: // a get has changed nothing
-		return wire.Errorf(wire.CodeUnreachable, "the value did not come (%s): try again", failed.Detail)
+	case req.Operation.Reads() && failed.Outcome() == wire.Unknown: // a read has no effect, so its outcome is never unknown
+		return wire.Errorf(wire.CodeUnreachable, "the value was not received (%s): try again", failed.Detail)
 	case g.options.Auto && g.err == nil && (kv.IsForAnotherReplica(failed) || afterWrite(failed) == writeRetriable):
-		// If the router repeated it, the other results would wait for that.
+		// If the router retried this operation, the other results would have to wait for it.
 		return kv.SendAlone("the leader, or the shard of the key, is changing")
-	case kv.IsForAnotherReplica(failed): // and repeatable has left it out
+	case kv.IsForAnotherReplica(failed): // repeatable did not allow the router to send it again
 		return wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, changed in the middle of the batch: send this operation again", g.shard)
 	}
 	return failed

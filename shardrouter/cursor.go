@@ -13,22 +13,25 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// The cursor of a listing and the id of an event say where a client continues. Any node of the
-// cluster understands them. Each is its version, and the base64 encoding of:
+// The cursor of a listing and the ID of a watch event tell a node where a client wants to continue.
+// Any node of the cluster understands them. Both consist of a version prefix, followed by the
+// base64 encoding of:
 //
 //	payload
 //	cluster       4 bytes: fingerprint of the cluster
 //	keys          4 bytes: CRC-32 of what is listed or watched
 //	checksum      4 bytes: CRC-32 of all bytes before
 //
-// So one that was cut or changed, or belongs to another request, is refused and not misunderstood.
+// So a cursor or ID that was truncated or changed, or that belongs to another request, is refused
+// rather than misinterpreted.
 const (
 	cursorVersion  = "3."
 	eventIDVersion = "2."
 	trailerBytes   = 12 // after the payload
 )
 
-// cursorScope is what a cursor or an event id belongs to.
+// cursorScope identifies the cluster and the selection of keys for which a cursor or event ID is
+// valid.
 type cursorScope struct {
 	cluster wire.ClusterFingerprint
 	keys    uint32
@@ -39,7 +42,7 @@ func checksumOf(s store.Selection) uint32 {
 	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%x %x %x %x %t", s.Prefix, s.Start, s.End, s.Delimiter, s.Reverse))
 }
 
-// encode may append to payload.
+// encode returns the text of a cursor or event ID. It may write to the spare capacity of payload.
 func (s cursorScope) encode(version string, payload []byte) string {
 	text := binary.BigEndian.AppendUint32(append(payload, s.cluster...), s.keys)
 	text = binary.BigEndian.AppendUint32(text, crc32.ChecksumIEEE(text))
@@ -71,21 +74,25 @@ func (s cursorScope) parseCursor(given string) ([]byte, error) {
 	case !ok || len(key) == 0:
 		return nil, wire.Invalid("cursor was cut or changed: pass on the last line's cursor as it is, or leave it out to start over")
 	case !s.cluster.Matches(of.cluster):
-		return nil, wire.Invalid("cursor is of another cluster: leave it out to start over")
+		return nil, wire.Invalid("cursor belongs to another cluster: leave it out to start over")
 	case s.keys != of.keys:
-		return nil, wire.Invalid("cursor is of a listing with another prefix, start, end, reverse or delimiter: give the same ones again, or leave the cursor out to start over")
+		return nil, wire.Invalid("cursor belongs to a listing with another prefix, start, end, reverse or delimiter: send the same parameters again, or leave the cursor out to start over")
 	}
 	return key, nil
 }
 
-// lengthBits hold the length of a revision in an event id. Seven bytes are enough, as revisions
-// stay below 2^53.
+// lengthBits is the number of bits that hold the byte length of a revision in an event ID. Lengths
+// up to seven bytes are enough, because revisions stay below 2^53.
 const lengthBits = 3
 
-// formatEventID makes the id that says which changes a watcher has seen. For each shard its payload
-// has a varint with the number of shards that were left out before it and a length, and so many
-// bytes with the difference to the revision before, as a signed number in zigzag encoding. So a
-// shard takes 8 bytes at most, and few also after a restore has raised all revisions.
+// formatEventID returns the event ID for a position, which says which changes a watcher has seen.
+// For each shard, the payload has two fields:
+//   - a varint that holds the number of shards skipped since the previous shard and, in its lowest
+//     lengthBits bits, a length;
+//   - that many bytes, which hold the zigzag-encoded difference from the previous shard's revision.
+//
+// So a shard takes at most 8 bytes, and the ID stays short even after a restore has raised all
+// revisions.
 func (s cursorScope) formatEventID(p store.Position) string {
 	text := make([]byte, 0, 8*len(p)+trailerBytes)
 	var next store.ShardRevision
@@ -105,11 +112,11 @@ func (s cursorScope) parseEventID(given string) (p store.Position, err error) {
 	text, of, ok := decodeCursor(eventIDVersion, given)
 	switch {
 	case !ok || len(text) == 0:
-		return nil, wire.Invalid("Last-Event-ID was cut or changed, or is of another version: send the last id as it came, or leave the header out to begin anew")
+		return nil, wire.Invalid("Last-Event-ID was cut or changed, or comes from another version: send the id of the last event unchanged, or leave the header out to start over")
 	case !s.cluster.Matches(of.cluster):
-		return nil, wire.Errorf(wire.CodeWatchGap, "Last-Event-ID is of another cluster: leave the header out to begin anew")
+		return nil, wire.Errorf(wire.CodeWatchGap, "Last-Event-ID belongs to another cluster: leave the header out to start over")
 	case s.keys != of.keys:
-		return nil, wire.Invalid("Last-Event-ID is of a watch of other keys: ask for the same ones, or leave the header out to begin anew")
+		return nil, wire.Invalid("Last-Event-ID belongs to a watch of other keys: watch the same key or prefix, or leave the header out to start over")
 	}
 	for next := (store.ShardRevision{}); len(text) > 0; next.Shard++ {
 		head, n := binary.Uvarint(text)

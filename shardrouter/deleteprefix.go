@@ -21,7 +21,7 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 	defer cancel()
 	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllPlaces(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
 	err = r.shards.FollowMoves(ctx, func() error { return d.run(ctx, r.dir.Routing()) })
-	if slotMoved(err) != nil { // that code is not for clients
+	if slotMoved(err) != nil { // CodeSlotMoved is internal and must not reach clients
 		err = errDeletionTimeout()
 	}
 	return d.deleted, kv.FinalError(err)
@@ -31,13 +31,13 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 type prefixDeletion struct {
 	shards  *Shards
 	prefix  string
-	left    store.PlaceSet // may still have such keys
-	until   time.Time      // no piece begins later, so that there is time for the last one
-	deleted uint64         // keys so far
+	left    store.PlaceSet // the buckets that may still have keys with the prefix
+	until   time.Time      // no piece starts after this time, so that the last piece can finish before the timeout
+	deleted uint64         // number of keys deleted so far
 }
 
-// run goes through the places that are left. A shard that has split does not delay the others: its
-// refusal is returned at the end.
+// run deletes the keys in the remaining buckets, shard by shard. If a shard refuses because it has
+// split, run continues with the other shards and returns that refusal at the end.
 func (d *prefixDeletion) run(ctx context.Context, routing *kv.Routing) (moved error) {
 	places := routing.PlacesByShard(d.left)
 	for _, shard := range slices.Sorted(maps.Keys(places)) {
@@ -73,5 +73,5 @@ func (d *prefixDeletion) inShard(ctx context.Context, shard wire.Shard, places s
 }
 
 func errDeletionTimeout() error {
-	return wire.Errorf(wire.CodeOverloaded, "not all keys could be deleted in the time of one request: send it again for the rest")
+	return wire.Errorf(wire.CodeOverloaded, "not all keys could be deleted within the request timeout: send the request again to delete the rest")
 }

@@ -13,9 +13,12 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Directory has the slot table, and says where replicas are. It takes the addresses of a shard's
-// replicas from the first of these that has them: what a node said of its own shard since the slot
-// table last changed for that shard; the slot table; how the cluster was created.
+// Directory holds this router's copy of the slot table, and knows where replicas are. It takes the
+// addresses of a shard's replicas from the first of these sources that has them:
+//  1. what a replica of the shard has reported since the shard's entry in the slot table last
+//     changed;
+//  2. the slot table;
+//  3. the members with which the cluster was created.
 type Directory struct {
 	name      string // of this node or standalone router
 	isNode    bool
@@ -24,8 +27,9 @@ type Directory struct {
 	self      atomic.Pointer[wire.Node]
 	addresses map[string]wire.Member // Config.Addresses
 	current   atomic.Pointer[kv.Routing]
-	refresh   chan struct{} // one token: the table may be out of date, fetch it now
-	// by node; nil: none. See addressSearch.
+	refresh   chan struct{} // signals that the table may be out of date and should be fetched now
+	// newAddresses holds the addresses that addressSearch has found, by node name, or nil if there
+	// are none.
 	newAddresses atomic.Pointer[map[string]newAddress]
 
 	mu struct {
@@ -47,8 +51,8 @@ func newDirectory(cfg Config) *Directory {
 	return d
 }
 
-// SetCluster says how the cluster was created, and its random id. Shard count, function and members
-// count until the slot table is known.
+// SetCluster records the cluster's random ID and the parameters with which the cluster was created.
+// The shard count, slot function and members are used for routing until the slot table is known.
 func (d *Directory) SetCluster(id string, shardCount uint32, function store.SlotFunction, members map[wire.Shard][]wire.Member) {
 	d.peers.AdoptCluster(id)
 	d.mu.Lock()
@@ -73,10 +77,11 @@ func (d *Directory) SetCluster(id string, shardCount uint32, function store.Slot
 // ClusterID is "" while the cluster is not known.
 func (d *Directory) ClusterID() string { return d.peers.ClusterID() }
 
-// Routing returns the router's present copy of the slot table, with addresses.
+// Routing returns the router's current copy of the slot table, with the addresses of replicas.
 func (d *Directory) Routing() *kv.Routing { return d.current.Load() }
 
-// Install takes over a newer table and reports whether it was newer.
+// Install replaces the router's slot table if table is a newer table of the same cluster, and
+// reports whether it did.
 func (d *Directory) Install(table wire.Table) bool {
 	if len(table.Slots) != store.SlotCount {
 		return false
@@ -97,7 +102,7 @@ func (d *Directory) Install(table wire.Table) bool {
 		d.keepUnregistered(*found, next)
 	}
 	next.Members = d.mergeMembers(table)
-	if table.Epoch == old.Table.Epoch { // no split is in the table that was not in the old one
+	if table.Epoch == old.Table.Epoch { // the new table shows no new split, so the learned moves are still needed
 		next.Moved = old.Moved
 	}
 	d.current.Store(next)
@@ -108,7 +113,7 @@ func (d *Directory) Install(table wire.Table) bool {
 	return true
 }
 
-// Changed is closed when the next newer table is installed.
+// Changed returns a channel that is closed when a newer table is installed.
 func (d *Directory) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,8 +123,9 @@ func (d *Directory) Changed() <-chan struct{} {
 	return d.mu.news
 }
 
-// LearnMembers records where a node says that the replicas of its own shard are. One that has not
-// started Raft yet only knows who they were when it was made.
+// LearnMembers records the members that a replica reports for its own shard. It ignores a replica
+// that has not started Raft yet, because such a replica knows only the members at the time of its
+// creation.
 func (d *Directory) LearnMembers(status wire.NodeStatus) {
 	if status.Role == "stopped" {
 		return
@@ -136,14 +142,14 @@ func (d *Directory) LearnMembers(status wire.NodeStatus) {
 	d.current.Store(&next)
 }
 
-// forgetMembers forgets what nodes said of a shard's replicas: one of them has refused a request.
-// So what the slot table says counts again.
+// forgetMembers discards the reported members of a shard, so that those in the slot table are used
+// again. It is called when a replica has refused a request as misdirected.
 func (d *Directory) forgetMembers(shard wire.Shard) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, reported := d.mu.reported[shard]
 	if known := d.Routing().Table.Shards[shard]; !reported || len(known) == 0 {
-		return // nothing else says where they are
+		return // nothing to discard, or the table has no members to fall back on
 	}
 	delete(d.mu.reported, shard)
 	next := *d.Routing()
@@ -151,7 +157,8 @@ func (d *Directory) forgetMembers(shard wire.Shard) {
 	d.current.Store(&next)
 }
 
-// mergeMembers needs mu.
+// mergeMembers returns the members of each shard with their current addresses, from the sources
+// listed at Directory. The caller must hold d.mu.
 func (d *Directory) mergeMembers(table wire.Table) map[wire.Shard][]wire.Member {
 	members := map[wire.Shard][]wire.Member{}
 	maps.Copy(members, d.mu.first)
@@ -164,7 +171,8 @@ func (d *Directory) mergeMembers(table wire.Table) map[wire.Shard][]wire.Member 
 	for shard := range members {
 		members[shard] = slices.Clone(members[shard])
 		for i, m := range members[shard] {
-			// A node registers a new address before the leaders of its shards do.
+			// Prefer the address in the node's own registration, which is updated before the
+			// leaders of its shards update their member lists.
 			if now, known := registered[m.ID]; known && d.isNode {
 				m = now
 			}
@@ -174,7 +182,7 @@ func (d *Directory) mergeMembers(table wire.Table) map[wire.Shard][]wire.Member 
 	return members
 }
 
-// Refresh has the table fetched soon: a reply did not agree with it.
+// Refresh requests that the slot table be fetched soon. Call it when a reply contradicts the table.
 func (d *Directory) Refresh() {
 	select {
 	case d.refresh <- struct{}{}:
@@ -182,15 +190,15 @@ func (d *Directory) Refresh() {
 	}
 }
 
-// noteEpoch compares the epoch of a reply with the table's.
+// noteEpoch requests a refresh if a reply carries a newer epoch than the slot table.
 func (d *Directory) noteEpoch(epoch uint64) {
 	if h := d.Routing(); h.Table.Version > 0 && epoch > h.Table.Epoch {
 		d.Refresh()
 	}
 }
 
-// learnMove records that places went to a new shard, until the slot table says so. The new shard
-// begins on the nodes of the old one.
+// learnMove records that buckets have moved to a new shard, so that requests are routed there
+// before the slot table shows the split. A new shard starts on the same nodes as its parent.
 func (d *Directory) learnMove(from wire.Shard, move kv.Move) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -209,15 +217,15 @@ func (d *Directory) learnMove(from wire.Shard, move kv.Move) {
 // Table is the slot table that this router uses (Version 0: not known yet), and a channel that is
 // closed when it changes.
 func (d *Directory) Table() (wire.Table, <-chan struct{}) {
-	news := d.Changed() // before routing: a change in between is not missed
+	news := d.Changed() // get the channel before reading the table, so that no change is missed
 	return d.Routing().Table, news
 }
 
 // tableWait is how long a request waits for a newer slot table.
 const tableWait = time.Second
 
-// Await waits until the slot table has something, such as a change that this node made a
-// moment ago. It reports whether that was so within tableWait.
+// Await waits until has returns true for the slot table, for example to see a change that this node
+// has just made. It reports false if that does not happen within tableWait.
 func (d *Directory) Await(ctx context.Context, has func(*kv.Routing) bool) bool {
 	if has(d.Routing()) {
 		return true
@@ -225,7 +233,7 @@ func (d *Directory) Await(ctx context.Context, has func(*kv.Routing) bool) bool 
 	ctx, cancel := context.WithTimeout(ctx, tableWait)
 	defer cancel()
 	for {
-		news := d.Changed() // before routing: a change in between is not missed
+		news := d.Changed() // get the channel before reading the table, so that no change is missed
 		if has(d.Routing()) {
 			return true
 		}

@@ -12,23 +12,25 @@ import (
 )
 
 const (
-	// how long an attempt waits for another node before that is asked for its status
+	// hangCheckAfter is how long an attempt waits for a reply before the router asks the node for
+	// its status.
 	hangCheckAfter  = 500 * time.Millisecond
-	hangCheckFresh  = 160 * time.Millisecond // how long attempts share the result
+	hangCheckFresh  = 160 * time.Millisecond // how long other attempts may reuse the result of a status check
 	hangLeaderPause = 50 * time.Millisecond  // between two searches for another leader
 )
 
-var errHangs = errors.New("it hangs, and another replica leads")
+var errHangs = errors.New("the node hangs, and another replica leads")
 
-// hangDetector ends attempts at nodes that have stopped answering, which would otherwise take all
-// the time of their requests.
+// hangDetector cancels attempts at nodes that have stopped answering. Such an attempt would
+// otherwise use up the whole timeout of its request.
 type hangDetector struct {
 	leaders *Leaders
 	checks  sync.Map // name of a node -> *await.Shared[bool]
 }
 
-// attempt calls try. It ends the wait for a reply if the node does not even tell its status, while
-// another one leads the shard. A write that was sent is unknown then, as after any lost reply.
+// attempt calls try. It cancels the call if the node does not even answer a status request and
+// another node leads the shard. If a write was already sent, its outcome is then unknown, as after
+// any lost reply.
 func (h *hangDetector) attempt(ctx context.Context, to kv.Target, try kv.Attempt) error {
 	if to.IsLocal() {
 		return try(ctx, to)
@@ -62,7 +64,8 @@ func (h *hangDetector) hangs(ctx context.Context, to kv.Target) bool {
 	return hangs
 }
 
-// awaitLeader returns a node that says that it leads; "" when ctx ends.
+// awaitLeader waits until some node reports that it leads the shard, and returns that node. It
+// returns "" if ctx ends first.
 func (h *hangDetector) awaitLeader(ctx context.Context, shard wire.Shard) string {
 	for ; ctx.Err() == nil; await.Sleep(ctx, hangLeaderPause) {
 		if found := h.leaders.find(ctx, shard, h.leaders.changed(shard)); found.node != "" {

@@ -15,7 +15,7 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 	err = r.shards.AtKey(ctx, req.Key, func(shard wire.Shard) (err error) {
 		local, has := r.dir.Local(shard)
 		readsHere := req.Operation.Reads() && has && local.Local.HasCaughtUp()
-		if readsHere { // most reads end here, so this path makes no context and no timer
+		if readsHere { // fast path for most reads, which avoids creating a context and a timer
 			if reply, err = local.Replica.Execute(ctx, req); err == nil || !canRetryRead(err) {
 				return err
 			}
@@ -28,7 +28,8 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 	return reply, err
 }
 
-// executeIn finds a replica of the shard that executes the request.
+// executeIn executes the request at a suitable replica of the shard, with retries. localFailed says
+// that the local replica has just failed to answer it.
 func (r *Router) executeIn(ctx context.Context, shard wire.Shard, req *kv.Request, localFailed bool) (reply kv.Reply, err error) {
 	try := func(ctx context.Context, to kv.Target) (err error) {
 		if reply, err = to.Replica.Execute(ctx, req); !to.IsLocal() {

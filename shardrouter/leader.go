@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 )
 
-// Leaders has the last known leader of each shard: from replies to writes, refusals and status
-// replies. It may be wrong at any time; that costs one hop.
+// Leaders caches the last known leader of each shard, learned from replies to writes, from refusals
+// and from status replies. An entry may be wrong at any time, which only costs an extra hop.
 type Leaders struct {
 	dir       *Directory
 	seeds     []string
@@ -53,7 +53,8 @@ func (l *Leaders) Learn(shard wire.Shard, node string) {
 	l.mu.known[shard] = node
 }
 
-// forget removes node unless another one has become the known leader.
+// forget removes node as the known leader of the shard, unless another node has replaced it
+// meanwhile.
 func (l *Leaders) forget(shard wire.Shard, node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,7 +63,8 @@ func (l *Leaders) forget(shard wire.Shard, node string) {
 	}
 }
 
-// answerOf is shared by all requests that ask for the shard's leader.
+// answerOf returns the object through which concurrent requests share one query for the shard's
+// leader.
 func (l *Leaders) answerOf(shard wire.Shard) *await.Shared[leaderAnswer] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,8 +78,9 @@ func (l *Leaders) answerOf(shard wire.Shard) *await.Shared[leaderAnswer] {
 
 const (
 	probeTimeout = 500 * time.Millisecond // for one replica to report its status
-	// how long an answer may be shared: thousands of requests may wait for one election.
-	// It is shorter than the first pause of an await.Backoff.
+	// leaderAnswerFresh is how long other requests may reuse an answer. Sharing matters because
+	// thousands of requests may be waiting for one election. The time is shorter than the first
+	// pause of an await.Backoff, so a request that has paused does not get the same answer again.
 	leaderAnswerFresh = 5 * time.Millisecond
 )
 
@@ -86,10 +89,10 @@ func (l *Leaders) Find(ctx context.Context, shard wire.Shard) string {
 	return l.find(ctx, shard, nil).node
 }
 
-// find asks all replicas of a shard who leads, and remembers the answer.
-// Requests at the same time share one answer. It ends early when news is closed (nil: never): a
-// replica that does not answer takes the whole probeTimeout, and the local replica may know the
-// next leader before.
+// find asks all replicas of a shard who leads, and remembers the answer. Concurrent requests share
+// one query. find returns early when news, which may be nil, is closed: a replica that does not
+// answer delays the query for the whole probeTimeout, and the local replica may learn of the next
+// leader sooner.
 func (l *Leaders) find(ctx context.Context, shard wire.Shard, news <-chan struct{}) leaderAnswer {
 	ctx, stop := untilNews(ctx, news)
 	defer stop()
@@ -99,14 +102,14 @@ func (l *Leaders) find(ctx context.Context, shard wire.Shard, news <-chan struct
 		return answer, answer.node != "" || ctx.Err() == nil
 	})
 	if abandoned {
-		answer.reached = true // the question was given up, so a replica may still answer
+		answer.reached = true // the query was abandoned, so it does not show that the replicas are unreachable
 	}
 	return answer
 }
 
-// queryReplicas asks all replicas at once and takes the leader of the highest term: one that was
-// cut off may still believe that it leads in an older term. It returns as soon as no better answer
-// can come.
+// queryReplicas asks all replicas at once and returns the leader with the highest term, because a
+// leader that was cut off may still believe that it leads in an older term. It returns as soon as
+// no better answer can arrive.
 func (l *Leaders) queryReplicas(ctx context.Context, shard wire.Shard) (found leaderAnswer) {
 	targets := l.dir.Targets(shard)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -142,8 +145,8 @@ func (l *Leaders) queryReplicas(ctx context.Context, shard wire.Shard) (found le
 	return found
 }
 
-// local is the leader of a shard as the replica of this node knows it, which is the fastest
-// source; "" without a replica.
+// local returns the leader of a shard as known to this node's replica, which is the fastest source.
+// It returns "" if this node has no replica of the shard.
 func (l *Leaders) local(shard wire.Shard) string {
 	if local, ok := l.dir.Local(shard); ok {
 		return local.Local.Leader()
@@ -151,8 +154,8 @@ func (l *Leaders) local(shard wire.Shard) string {
 	return ""
 }
 
-// changed is closed when the replica of this node learns of another leader of the shard. Without
-// a replica it is nil.
+// changed returns a channel that is closed when this node's replica learns of a different leader of
+// the shard. It returns nil if this node has no replica of the shard.
 func (l *Leaders) changed(shard wire.Shard) <-chan struct{} {
 	if local, ok := l.dir.Local(shard); ok {
 		return local.Local.LeaderChanged()
@@ -160,7 +163,8 @@ func (l *Leaders) changed(shard wire.Shard) <-chan struct{} {
 	return nil
 }
 
-// untilNews gives a context that ends with ctx or when news comes. stop must be called.
+// untilNews returns a context that is canceled when ctx ends or news is closed. The caller must
+// call stop.
 func untilNews(ctx context.Context, news <-chan struct{}) (until context.Context, stop func()) {
 	if news == nil {
 		return ctx, func() {}
@@ -180,7 +184,8 @@ func untilNews(ctx context.Context, news <-chan struct{}) (until context.Context
 
 const (
 	maxSeedsAtOnce = 8 // how many are asked at the same time
-	// how long answers may be shared: many requests may look for the same shard
+	// seedsFresh is how long other requests may reuse the result of querying the seeds, because
+	// many requests may be looking for the same shard.
 	seedsFresh = 200 * time.Millisecond
 )
 

@@ -12,9 +12,10 @@ import (
 
 const (
 	leaderPollWait  = 20 * time.Second // how long a replica may wait for a leader of a later term
-	leaderPollSlack = 2 * time.Second  // how long the reply may take in addition
-	// The first pause after a replica did not answer. It doubles each time, up to watchLastPause: a
-	// replica that comes back needs about that long until it can lead.
+	leaderPollSlack = 2 * time.Second  // extra time allowed for the reply to arrive
+	// watchFirstPause is the first pause after a replica has failed to answer. The pause doubles
+	// each time, up to watchLastPause, which is about how long a restarted replica needs before it
+	// can lead.
 	watchFirstPause  = 50 * time.Millisecond
 	watchLastPause   = time.Second
 	watchListRefresh = 500 * time.Millisecond // how often to look for new replicas in the table
@@ -27,9 +28,9 @@ type Leader struct {
 	Term  uint64
 }
 
-// Watch long-polls every replica of every shard, and calls tell for each leader of a later
-// term as soon as that leader reports it. Calls to tell do not overlap. It returns after ctx has
-// ended and all its goroutines have.
+// Watch long-polls every replica of every shard. It calls tell as soon as it learns that a shard
+// has a leader in a later term. Calls to tell do not overlap. Watch returns after ctx has ended and
+// all its goroutines have exited.
 func (l *Leaders) Watch(ctx context.Context, tell func(Leader)) {
 	w := &leaderWatch{terms: map[wire.Shard]uint64{}, tell: func(leader Leader) {
 		l.Learn(leader.Shard, leader.Node)

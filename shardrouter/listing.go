@@ -41,7 +41,8 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	return page, nil
 }
 
-// openAllPlaces is openMerge for all shards. During a split it waits for the new one.
+// openAllPlaces calls openMerge for all shards, and checks that their views cover every bucket
+// exactly once. During a split it retries until the new shard is included.
 func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan) (rows *merge, err error) {
 	err = s.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
 		rows, err = openMerge(ctx, s, shards, scan)
@@ -59,7 +60,7 @@ type listing struct {
 	rows  *merge
 	scope cursorScope
 	left  int    // how many more rows the page may have
-	last  []byte // the last key that was returned; nil: no rows follow it
+	last  []byte // the last key returned, or nil if there are no more rows
 }
 
 func (l *listing) Next() (wire.Entry, bool, error) {
@@ -72,7 +73,8 @@ func (l *listing) Next() (wire.Entry, bool, error) {
 	return row, more, nil
 }
 
-// Cursor is valid also after an error, as no key up to the last one was left out.
+// Cursor implements kv.Listing. The cursor is valid even after an error, because all keys up to the
+// last returned key have been delivered.
 func (l *listing) Cursor() string {
 	if l.last == nil {
 		return ""
@@ -92,8 +94,8 @@ func (l *listing) Close() { l.rows.close() }
 // merge returns the rows of several shards in order.
 type merge struct {
 	sources []rowSource
-	heads   sourceHeap // those that have a next row
-	taken   *rowSource // its head was returned, and its next row was not read yet
+	heads   sourceHeap // the sources that have a next row
+	taken   *rowSource // the source whose head was returned last; its next row has not been read yet
 }
 
 // rowSource is the open scan of one shard.
@@ -145,8 +147,9 @@ func (m *merge) pull(source *rowSource) error {
 	return err
 }
 
-// next returns the next row, and false after the last one. Its source is read only by the next
-// call, as a row of another node counts in the memory budget only until then.
+// next returns the next row, or false after the last row. It does not read ahead in the source of
+// the returned row until the following call, because a row received from another node is counted in
+// the memory budget only until its source is read again.
 func (m *merge) next() (wire.Entry, bool, error) {
 	for {
 		var last wire.Entry
@@ -161,7 +164,7 @@ func (m *merge) next() (wire.Entry, bool, error) {
 			return wire.Entry{}, false, nil
 		}
 		m.taken = heap.Pop(&m.heads).(*rowSource)
-		// Several shards may have keys with one common prefix.
+		// Several shards may report the same common prefix. Return it only once.
 		if last.Kind != wire.CommonPrefix || !bytes.Equal(m.taken.head.Key, last.Key) {
 			return m.taken.head, true, nil
 		}

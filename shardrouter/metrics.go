@@ -26,8 +26,8 @@ func newMetrics(registerer prometheus.Registerer, dir *Directory) *metrics {
 	gauge := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	gauge("kvorum_table_epoch", "Epoch of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(dir.Routing().Table.Epoch) })
-	gauge("kvorum_table_version", "Version of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(dir.Routing().Table.Version) })
+	gauge("kvorum_table_epoch", "Epoch of the slot table that this node uses, or 0 if it has none yet.", func() float64 { return float64(dir.Routing().Table.Epoch) })
+	gauge("kvorum_table_version", "Version of the slot table that this node uses, or 0 if it has none yet.", func() float64 { return float64(dir.Routing().Table.Version) })
 	return m
 }
 

@@ -9,11 +9,11 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// When a shard splits, the slot table of this node is old for a moment. What was refused by the old
-// owner of a key is sent to the new one.
+// After a shard splits, this node's slot table is briefly out of date. This file handles requests
+// that the previous owner of a key has refused, by sending them to the new owner.
 
-// followMove reports whether err says which shard has the key now, and there is time to go
-// there. The key is routed to that shard from now on.
+// followMove reports whether err names the shard that now owns key and ctx leaves time to retry
+// there. It records the move, so that the key is routed to that shard from now on.
 func (s *Shards) followMove(ctx context.Context, from wire.Shard, key []byte, err error) bool {
 	refusal := slotMoved(err)
 	if refusal == nil || refusal.MovedTo == 0 {
@@ -48,13 +48,14 @@ func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard wire.Shar
 	}
 }
 
-// FollowMoves is AtKey for a set of keys or places, which try routes by the present slot table. A
-// refusal does not say which of them have moved, so it waits for a newer table in between, as long
-// as a request may wait for a leader. It returns the last error of try.
+// FollowMoves is like AtKey for a set of keys or buckets, which try must route by the current slot
+// table. A refusal does not say which of them have moved, so FollowMoves waits for a newer table
+// between calls. It gives up after the time that a request may wait for a leader, and returns the
+// last error of try.
 func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
 	wait := s.newBackoff()
 	for {
-		news := s.dir.Changed() // before routing: a change in between is not missed
+		news := s.dir.Changed() // get the channel before try reads the table, so that no change is missed
 		err := try()
 		if slotMoved(err) == nil {
 			return err
@@ -66,8 +67,9 @@ func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
 	}
 }
 
-// WhileSplitting is FollowMoves for a read of all shards. try reports whether their views fit
-// together: if not, keys have moved between them.
+// WhileSplitting is like FollowMoves for a read of all shards. try must report whether the views
+// that it got cover every bucket exactly once. If they do not, a split has moved keys between the
+// reads, and try is called again.
 func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []wire.Shard) (fits bool, err error)) error {
 	err := s.FollowMoves(ctx, func() error {
 		fits, err := try(s.dir.Routing().Shards())

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// FindOperation implements kv.Service. It calls all shards, since an idempotency key does not tell
-// where it was used.
+// FindOperation implements kv.Service. It asks all shards, because an idempotency key does not
+// reveal in which shard it was used.
 func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.OperationRecord, error) {
 	if len(r.dir.Routing().Table.Slots) == 0 {
 		return nil, kv.ErrNoTable
@@ -30,14 +30,15 @@ func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.Op
 	case len(found) > 1:
 		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used for keys of several shards in slot %s: repeat the request to learn its result", slots[0])
 	case len(found) == 0, err != nil && !hasOneOwner:
-		return nil, err // a shard that did not answer may know the key, too
+		return nil, err // a shard that did not answer may also know the idempotency key
 	}
 	return &found[0], nil
 }
 
-// withoutCopies leaves out what a split has copied to both owners of a slot. Of writes with
-// sequence numbers it keeps the last one. Otherwise it keeps the record of the older shard: the
-// write is in all replicas of the newer one, so only that receipt says something.
+// withoutCopies removes the duplicates that arise when a split copies a slot's idempotency rows to
+// both of its owners. For writes with sequence numbers it keeps the record with the highest number.
+// Otherwise it keeps the record of the older shard, whose receipt is the informative one: every
+// replica of the newer shard has had the write from the start.
 func withoutCopies(byShard []kv.OperationRecord) (kept []kv.OperationRecord) {
 	for _, o := range byShard {
 		at := slices.IndexFunc(kept, func(first kv.OperationRecord) bool {
@@ -62,7 +63,8 @@ func slotsOf(operations []kv.OperationRecord) (slots []string) {
 	return slots
 }
 
-// operationsOfAllShards returns what the shards know, and the error of one that did not answer.
+// operationsOfAllShards returns the records that the shards have for an idempotency key. If a shard
+// does not answer, it returns that shard's error along with the records of the others.
 func (r *Router) operationsOfAllShards(ctx context.Context, key string) (found []kv.OperationRecord, err error) {
 	err = r.shards.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
 		records, places := make([][]kv.OperationRecord, len(shards)), make([]store.PlaceSet, len(shards))

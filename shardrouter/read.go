@@ -13,12 +13,12 @@ import (
 
 // readOptions change the order in which a read tries the replicas.
 type readOptions struct {
-	spread      bool // the read needs no leader: begin with another replica each time
+	spread      bool // the read needs no leader, so successive reads start at different replicas
 	localFailed bool // the local replica has just failed to answer: leave it out of the first pass
 }
 
-// Read carries out a read at any replica that answers. It tries them all, again and again, until
-// one answers or the time to wait is over.
+// Read executes a read at any replica that answers. It tries the replicas in turn, repeatedly,
+// until one answers or Config.LeaderWait has passed.
 func (s *Shards) Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return s.readWith(ctx, shard, readOptions{}, try)
 }
@@ -35,7 +35,7 @@ func (s *Shards) readOnce(ctx context.Context, shard wire.Shard, try kv.Attempt)
 func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions, try kv.Attempt) error {
 	wait := s.newBackoff()
 	for pass := 0; ; pass++ {
-		news := s.leaders.changed(shard) // before the pass: a change in between is not missed
+		news := s.leaders.changed(shard) // get the channel before the pass, so that no change is missed
 		order := s.readOrder(shard, opt.spread)
 		if opt.localFailed && pass == 0 {
 			order = slices.DeleteFunc(order, func(to kv.Target) bool { return to.IsLocal() })
@@ -56,9 +56,10 @@ func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions
 	}
 }
 
-// tryInOrder asks a shard's replicas one after the other until one gives a final answer. last is
-// nil after success, the refusal if it is final, otherwise the last error: of a replica that was
-// reached, if any was.
+// tryInOrder tries the given replicas in turn until one gives a final answer. reached reports
+// whether the request got through to any replica. last is nil after success, and the refusal if
+// that is final. If all replicas fail, last is the error of the last replica that was reached or,
+// if none was, the first connection error.
 func (s *Shards) tryInOrder(ctx context.Context, shard wire.Shard, order []kv.Target, try kv.Attempt) (reached bool, last error) {
 	for _, to := range order {
 		began := time.Now()
@@ -92,19 +93,19 @@ func canRetryRead(err error) bool {
 	return slices.Contains(retryableCodes, code) || code == wire.CodeReadTimeout || code == wire.CodeInternal
 }
 
-// The ranks of replicas for a read, the first choice first.
+// The ranks of replicas for a read, from most to least preferred.
 const (
 	rankLocal  = iota // needs no hop
 	rankZone          // in the router's zone; reads take turns among these
-	rankLeader        // never waits for entries, and leaders are spread over the nodes
+	rankLeader        // never has to wait for entries to arrive, and leaders are spread over the nodes
 	rankOther
-	rankSlow // did not answer lately, or is local and starting: it may need seconds to apply its log
+	rankSlow // recently unresponsive, or a local replica that is still applying its log after a start
 	rankCount
 )
 
-// readOrder is the order in which a shard's voters and read replicas are asked for a read. With
-// spread, which is for reads that need no leader, the local one is always the first, and the leader
-// takes turns with the others.
+// readOrder returns a shard's voters and read replicas in the order in which a read tries them.
+// spread is for reads that need no leader: the local replica is then always first, and the leader
+// is not preferred over the others.
 func (s *Shards) readOrder(shard wire.Shard, spread bool) []kv.Target {
 	leader := s.leaders.local(shard)
 	if leader == "" {
@@ -132,15 +133,16 @@ func (s *Shards) readOrder(shard wire.Shard, spread bool) []kv.Target {
 		rotate(ranks[rankZone], turn)
 		rotate(ranks[rankOther], turn)
 	} else if leader == "" {
-		// Only writes make a leader known. Without them all routers would read at the same replica.
-		// Each stays with its own, so that its reads share a stream.
+		// A router without a local replica learns the leader from writes. Under a read-only load,
+		// all such routers would choose the same replica, so each starts at an offset derived from
+		// its node index. The offset is fixed, so that the reads of one router share a stream.
 		place := slices.IndexFunc(table.Nodes, func(n wire.Node) bool { return n.Name == s.dir.name })
 		rotate(ranks[rankOther], uint32(shard)+uint32(max(place, 0)))
 	}
 	return slices.Concat(ranks[:]...)
 }
 
-// rotate moves the targets to the left by so many places.
+// rotate rotates targets to the left by the given number of positions.
 func rotate(targets []kv.Target, by uint32) {
 	if len(targets) > 1 {
 		first := by % uint32(len(targets))

@@ -16,28 +16,33 @@ import (
 
 // Config describes one router.
 type Config struct {
-	Cluster string           // its name
+	Cluster string           // the name of the cluster
 	Node    string           // the name of the local node, or of the standalone router
-	Zone    string           // reads go to its replicas first; "": none
+	Zone    string           // reads prefer replicas in this zone; "" means no preference
 	Peers   kv.Peers         // required
 	Local   kv.LocalReplicas // nil: a standalone router
-	// Waiting says what the local node waits for before it belongs to a cluster; nil: nothing.
+	// Waiting, if not nil, describes what the local node is still waiting for before it belongs to
+	// a cluster. It returns "" once the node waits for nothing.
 	Waiting func() string
 	Seeds   []string // peer addresses, host:port, of any nodes of the cluster
-	// Addresses are the present ones of nodes, by name: they count more than what the table says.
+	// Addresses holds the current addresses of nodes, by name. They override those in the slot
+	// table.
 	Addresses map[string]wire.Member
-	// ShardCount and SlotFunction at the cluster's creation, until the table is known. A standalone
-	// router may leave them 0: it answers not-ready until then.
+	// ShardCount and SlotFunction are the values with which the cluster was created. They are used
+	// until the slot table is known. A standalone router may leave them 0, and then answers
+	// not-ready until it has the table.
 	ShardCount   uint32
 	SlotFunction store.SlotFunction
 
-	RequestTimeout time.Duration // of one request, until its reply begins; default 10 s
-	// how long a request waits for its shard to have a leader; default and most: see leaderWait
+	RequestTimeout time.Duration // limits the time until a request's reply begins; default 10 s
+	// LeaderWait is how long a request waits for its shard to have a leader. The default and the
+	// maximum are four fifths of RequestTimeout; see leaderWait.
 	LeaderWait time.Duration
-	// how long one replica may take for a read before another is asked; default 3 s, at most
-	// half of RequestTimeout
+	// ReadAttempt is how long one replica may take for a read before another replica is tried. The
+	// default is 3 s, and the maximum is half of RequestTimeout.
 	ReadAttempt time.Duration
-	// of what clients make this process hold; default: one of 256 MiB
+	// Budget limits the memory that clients can make this process hold. The default is a new budget
+	// of 256 MiB.
 	Budget *budget.Budget
 
 	Registerer prometheus.Registerer
@@ -48,7 +53,7 @@ func (c Config) WithDefaults() Config {
 	setDefault(&c.RequestTimeout, 10*time.Second)
 	c.LeaderWait = leaderWait(c.LeaderWait, c.RequestTimeout)
 	setDefault(&c.ReadAttempt, 3*time.Second)
-	c.ReadAttempt = min(c.ReadAttempt, c.RequestTimeout/2) // or a dead node could take all the time
+	c.ReadAttempt = min(c.ReadAttempt, c.RequestTimeout/2) // otherwise a dead node could use up the whole timeout
 	if c.Budget == nil {
 		c.Budget = budget.New(256 << 20)
 	}
@@ -61,10 +66,10 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// leaderWait bounds the wait for a leader by four fifths of a request's time, which is also the
-// default. An election among few replicas may need several rounds, and a write that gives up in the
-// middle fails without need. The last fifth is for the request itself: if it were sent at the very
-// end, its outcome would be unknown.
+// leaderWait limits the wait for a leader to four fifths of the request timeout, which is also the
+// default. The wait is long because an election among few replicas may need several rounds, and a
+// write that gives up earlier fails needlessly. The last fifth is reserved for the request itself:
+// a write sent just before the timeout would end with an unknown outcome.
 func leaderWait(wanted, request time.Duration) time.Duration {
 	most := request / 5 * 4
 	if wanted <= 0 {
@@ -104,8 +109,8 @@ func New(cfg Config) *Router {
 	return r
 }
 
-// Run keeps the slot table and the addresses up to date, and repairs transactions, until ctx ends.
-// It joins its goroutines.
+// Run keeps the slot table and the addresses up to date, and repairs abandoned transactions. It
+// returns after ctx has ended and all its goroutines have exited.
 func (r *Router) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { r.follower.run(ctx) })

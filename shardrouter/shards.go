@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Shards sends requests to the right replica of a shard. It has the one retry rule: see README.md.
+// Shards sends requests to the right replica of a shard. It is the only implementation of the retry
+// rule that README.md describes.
 type Shards struct {
 	dir          *Directory
 	leaders      *Leaders
@@ -39,13 +40,13 @@ func newShards(cfg Config, dir *Directory, leaders *Leaders, countWait func()) *
 // newBackoff paces retries for as long as a request may wait for a leader.
 func (s *Shards) newBackoff() *await.Backoff { return await.NewBackoff(s.leaderWait, s.countWait) }
 
-// Attempt calls try once, and ends it early if the node hangs while another one leads.
+// Attempt calls try once. It cancels the call if the node hangs while another node leads the shard.
 func (s *Shards) Attempt(ctx context.Context, to kv.Target, try kv.Attempt) error {
 	return s.hangs.attempt(ctx, to, try)
 }
 
-// noteRefusal learns from a failed attempt who leads, or does not, and that the table may be out of
-// date.
+// noteRefusal updates the known leader after a failed attempt. If the replica refused the request
+// as misdirected, it also requests a fresh slot table.
 func (s *Shards) noteRefusal(shard wire.Shard, to kv.Target, err error) {
 	s.leaders.forget(shard, to.Node)
 	var refusal *wire.Error
@@ -58,9 +59,10 @@ func (s *Shards) noteRefusal(shard wire.Shard, to kv.Target, err error) {
 	}
 }
 
-// gaveUpError is what the client gets when no further attempt may follow, since the time is over or
-// too many nodes have refused. last is the error of the last attempt, nil if there was none.
-// Clients never see 421: they have nobody else to ask.
+// gaveUpError returns the error for the client when the router stops retrying, because time has run
+// out or too many nodes have refused. last is the error of the last attempt, or nil if there was
+// none. "Misdirected" (HTTP 421) is reported as "no leader", because a client has no other node to
+// turn to.
 func (s *Shards) gaveUpError(shard wire.Shard, last error) error {
 	if last == nil {
 		return wire.Errorf(wire.CodeNoLeader, "%s", s.whyNoLeader(shard))

@@ -18,7 +18,7 @@ func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold boo
 	var views scanViews
 	err := collect.Retry(ctx, func(int) error {
 		views = scanViews{shards: s, scan: scan}
-		if err := collect.Once(ctx, &views); !collect.IsDisturbed(err) { // L3
+		if err := collect.Once(ctx, &views); !collect.IsDisturbed(err) { // L3: first try without holding writes
 			return err
 		}
 		if !mayHold { // L4
@@ -44,7 +44,7 @@ func (v *scanViews) Open(ctx context.Context) (err error) {
 		v.rows, err = openAllPlaces(ctx, v.shards, v.scan)
 		return err
 	}
-	// A split needs writes to end, so it is not awaited during a hold.
+	// A split cannot finish while writes are held, so do not wait for one here.
 	v.rows, err = openMerge(ctx, v.shards, v.shards.dir.Routing().Shards(), v.scan)
 	if err == nil && !v.rows.coversAllPlaces() {
 		return errSnapshotDisturbed()
@@ -79,18 +79,19 @@ func (v *scanViews) Close() {
 	}
 }
 
-// isOneMoment decides from the second reads of all shards whether their views are a snapshot.
+// isOneMoment reports whether the second reads of all shards prove that their views show the same
+// moment.
 func isOneMoment(shards []kv.Rechecked) bool {
 	locking := map[store.TransactionID]bool{}
 	for _, shard := range shards {
-		if shard.Changed { // L1
+		if shard.Changed { // L1: no selected key may have changed
 			return false
 		}
 		for _, id := range shard.Locking {
 			locking[id] = true
 		}
 	}
-	mayHaveCommitted := func(shard kv.Rechecked) bool { // L2
+	mayHaveCommitted := func(shard kv.Rechecked) bool { // L2: a locked key's old value is right only if its transaction has not committed
 		return shard.Written || slices.ContainsFunc(shard.Committed, func(id store.TransactionID) bool { return locking[id] })
 	}
 	return len(locking) == 0 || !slices.ContainsFunc(shards, mayHaveCommitted)

@@ -13,7 +13,7 @@ import (
 
 const (
 	tablePollWait   = 20 * time.Second       // how long a source may wait for the table to change
-	tablePollSlack  = 2 * time.Second        // how long the reply may take in addition
+	tablePollSlack  = 2 * time.Second        // extra time allowed for the reply to arrive
 	tableRetryPause = 200 * time.Millisecond // after a pass in which no source had the table
 	tableSamePause  = 50 * time.Millisecond  // after a pass in which no source had a newer one
 )
@@ -40,14 +40,15 @@ func (f *tableFollower) run(ctx context.Context) {
 			f.leaders.querySeeds(ctx)
 			await.Sleep(ctx, tableRetryPause)
 		} else if f.version() == before {
-			await.Sleep(ctx, tableSamePause) // seeds answer at once, also without news
+			await.Sleep(ctx, tableSamePause) // avoid a busy loop: seeds answer immediately even if the table is unchanged
 		}
 	}
 }
 
 func (f *tableFollower) version() uint64 { return f.dir.Routing().Table.Version }
 
-// replicas are the best sources: the replicas of shard 0, the local one first.
+// replicas returns the preferred sources of the table: the replicas of shard 0, the local one
+// first.
 func (f *tableFollower) replicas() []kv.Target {
 	sources := f.shards.readOrder(0, true)
 	if local, ok := f.dir.Local(0); ok && local.Local.IsMember() && !slices.Contains(sources, local) {
@@ -57,9 +58,9 @@ func (f *tableFollower) replicas() []kv.Target {
 	return sources
 }
 
-// nodes are the addresses of the other sources: any node passes on the table that it uses. After
-// the seeds comes one more node, another in each pass: shard 0 and the seeds may all have moved
-// while this node was away.
+// nodes returns the addresses of the fallback sources; every node serves the table that it uses.
+// These are the seeds and one other node, a different one in each pass, because the replicas of
+// shard 0 and the seeds may all have moved while this node was down.
 func (f *tableFollower) nodes(pass int) []string {
 	addresses := slices.Clone(f.seeds)
 	others := slices.DeleteFunc(slices.Clone(f.dir.Routing().Table.Nodes), func(n wire.Node) bool { return n.Name == f.dir.name })
@@ -84,17 +85,17 @@ func (f *tableFollower) follow(ctx context.Context, source kv.Target) (answered 
 		switch isNewer := f.dir.Install(table); {
 		case isNewer:
 		case table.Version < f.version():
-			return true // it lags behind
+			return true // this source has an older table than this router
 		case source.IsLocal() && !source.Local.IsMember():
-			return true // it may have been removed while it was cut off
+			return true // the local replica may have been removed while it was cut off
 		case source.IsLocal() && len(source.Local.NotReady()) > 0:
-			return true // with a full disk it applies no entries
+			return true // the local replica may not be applying entries, for example because its disk is full
 		}
 	}
 	return answered
 }
 
-// poll waits for a table newer than the present one.
+// poll waits for a table that is newer than the current one.
 func (f *tableFollower) poll(ctx context.Context, source kv.Target) (wire.Table, error) {
 	if !source.IsLocal() {
 		var stop func()
@@ -104,7 +105,8 @@ func (f *tableFollower) poll(ctx context.Context, source kv.Target) (wire.Table,
 	return source.Admin.Table(ctx, f.version(), tablePollWait)
 }
 
-// fetch takes the table of the node at an address, and reports whether that has answered.
+// fetch gets the table from the node at an address and installs it if it is newer. It reports
+// whether the node answered.
 func (f *tableFollower) fetch(ctx context.Context, address string) bool {
 	ctx, stop := f.untilRefresh(ctx, tablePollSlack)
 	defer stop()
@@ -115,8 +117,9 @@ func (f *tableFollower) fetch(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// untilRefresh gives a context with a timeout that also ends soon after Directory.Refresh: the
-// source may be cut off. stop must be called.
+// untilRefresh returns a context that ends after timeout, or shortly after Directory.Refresh is
+// called. A refresh ends the wait because the source being polled may be cut off from the cluster.
+// The caller must call stop.
 func (f *tableFollower) untilRefresh(ctx context.Context, timeout time.Duration) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	var watching sync.WaitGroup

@@ -72,21 +72,22 @@ func (d *Directory) targetOf(shard wire.Shard, node string) (kv.Target, bool) {
 	return kv.Target{}, false
 }
 
-// Node returns a node of the cluster at its present address.
+// Node returns a handle for calling a node of the cluster at its current address.
 func (d *Directory) Node(n wire.Node) kv.Node {
 	return d.peers.Node(n.Name, d.locate(kv.MemberOf(n)).PeerAddress)
 }
 
-// NodeAt returns the node at a peer address. With the name "" it is whichever node is there.
+// NodeAt returns a handle for calling the node at a peer address. If name is "", any node at that
+// address is accepted.
 func (d *Directory) NodeAt(name, address string) kv.Node { return d.peers.Node(name, address) }
 
-// SetSelf records the local node as it registers.
+// SetSelf records the description with which the local node registers itself.
 func (d *Directory) SetSelf(self wire.Node) { d.self.Store(&self) }
 
 // Self is the local node; nil before it has joined.
 func (d *Directory) Self() *wire.Node { return d.self.Load() }
 
-// Member returns the present addresses of a node, if they are known.
+// Member returns the current addresses of a node, if they are known.
 func (d *Directory) Member(name string) (wire.Member, bool) {
 	n, known := d.Routing().Node(name)
 	n.Name = name
@@ -94,7 +95,8 @@ func (d *Directory) Member(name string) (wire.Member, bool) {
 	return now, known || now.PeerAddress != ""
 }
 
-// locate returns a node with its present addresses.
+// locate returns node with its current addresses. Config.Addresses takes precedence, followed by
+// the results of the address search.
 func (d *Directory) locate(node wire.Member) wire.Member {
 	if now, known := d.addresses[node.ID]; known {
 		return now
@@ -107,9 +109,9 @@ func (d *Directory) locate(node wire.Member) wire.Member {
 	return node
 }
 
-// newAddress is where a node is that could not register there yet.
+// newAddress is the address of a node that has moved but has not yet registered its new address.
 type newAddress struct {
-	old string // its peer address in the slot table; "" if it is not in there
+	old string // the node's peer address in the slot table, or "" if the table does not list the node
 	now wire.Member
 }
 
@@ -123,8 +125,8 @@ func (d *Directory) setNewAddresses(found map[string]newAddress) {
 	d.current.Store(&next)
 }
 
-// keepUnregistered stores the addresses of those nodes that have not registered since they were
-// found. It needs mu.
+// keepUnregistered stores found in d.newAddresses, except for nodes whose address in the slot table
+// has changed since they were found. The caller must hold d.mu.
 func (d *Directory) keepUnregistered(found map[string]newAddress, routing *kv.Routing) {
 	found = maps.Clone(found)
 	maps.DeleteFunc(found, func(name string, a newAddress) bool {

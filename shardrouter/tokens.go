@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// tokenPause is how often a node is asked whether it knows a change of the tokens.
+// tokenPause is the interval at which a node is polled until it has received a change of the
+// tokens.
 const tokenPause = 10 * time.Millisecond
 
 // TokenStore reads and changes the tokens in the slot table. It implements auth.Store.
@@ -34,18 +35,18 @@ func (s *TokenStore) Tokens() ([]wire.Token, uint64) {
 // Changed is closed when a newer table is installed.
 func (s *TokenStore) Changed() <-chan struct{} { return s.dir.Changed() }
 
-// Add has shard 0 store a token.
+// Add stores a token in shard 0.
 func (s *TokenStore) Add(ctx context.Context, token wire.Token) error {
 	return s.change(ctx, token.ID, kv.TokenChange{Token: token})
 }
 
-// Remove has shard 0 revoke a token.
+// Remove revokes a token in shard 0.
 func (s *TokenStore) Remove(ctx context.Context, token wire.Token) error {
 	return s.change(ctx, token.ID, kv.TokenChange{Token: wire.Token{Name: token.Name}, Revoke: true})
 }
 
-// change waits until the slot table has the change, here and at all nodes that answer, at most
-// tableWait for each of the two.
+// change writes a token change to shard 0. It then waits up to tableWait for the change to reach
+// this router's slot table, and up to tableWait again for it to reach all nodes that answer.
 func (s *TokenStore) change(ctx context.Context, id string, change kv.TokenChange) error {
 	writing, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -79,7 +80,9 @@ func (s *TokenStore) Confirm(ctx context.Context) error {
 	})
 }
 
-// Compare takes the newest table that any node has. Each was committed by shard 0.
+// Compare asks all nodes for their table versions and installs the newest table. That is safe
+// because shard 0 has committed every version that any node has. It reports whether a majority of
+// the nodes answered.
 func (s *TokenStore) Compare(ctx context.Context) (majority bool) {
 	nodes := s.dir.Routing().Table.Nodes
 	var answers atomic.Int32
@@ -100,7 +103,8 @@ func (s *TokenStore) Compare(ctx context.Context) (majority bool) {
 	return 2*int(answers.Load()) > len(nodes)
 }
 
-// versionAt returns the version of a node's table. A node with another disk does not count.
+// versionAt returns the version of a node's slot table. It reports false if the node does not
+// answer, or answers with a different disk ID than expected.
 func (s *TokenStore) versionAt(ctx context.Context, n wire.Node) (version uint64, ok bool) {
 	report, err := s.dir.Node(n).Report(ctx)
 	return report.TableVersion, err == nil && report.Disk == n.Disk

@@ -10,16 +10,16 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// unresponsiveFor is how long a node that did not answer is asked after all others. One that is
-// paused, or cut off with open connections, would delay every read by ReadAttempt.
+// unresponsiveFor is how long a node that failed to answer is tried last. Otherwise a node that is
+// paused, or cut off while its connections stay open, would delay every read by ReadAttempt.
 const unresponsiveFor = 5 * time.Second
 
-// slowRead is how long a node must have kept a read waiting when a client gives up, to count as
-// unresponsive. A healthy replica answers much sooner.
+// slowRead applies to reads that the client cancels: if the read had waited at least this long for
+// a node, that node counts as unresponsive. A healthy replica answers much sooner.
 const slowRead = 100 * time.Millisecond
 
-// unresponsiveNodes are those that could not be reached or did not answer lately. They are still
-// asked, but last.
+// unresponsiveNodes tracks the nodes that recently could not be reached or did not answer. Reads
+// still try these nodes, but last.
 type unresponsiveNodes struct {
 	mu struct {
 		sync.Mutex
@@ -29,8 +29,8 @@ type unresponsiveNodes struct {
 
 func (u *unresponsiveNodes) init() { u.mu.until = map[string]time.Time{} }
 
-// note records the result of an attempt at a node. Without a reply it counts as unresponsive, until
-// a reply comes or unresponsiveFor is over. A cancelled attempt says nothing.
+// note records the result of an attempt at a node. A node that did not reply counts as unresponsive
+// until it replies again or unresponsiveFor has passed. A canceled attempt is ignored.
 func (u *unresponsiveNodes) note(node string, err error) {
 	_, noReply := errors.AsType[*kv.TransportError](err)
 	if noReply && errors.Is(err, context.Canceled) {
@@ -45,9 +45,10 @@ func (u *unresponsiveNodes) note(node string, err error) {
 	delete(u.mu.until, node)
 }
 
-// noteRead is note for a read. A node also counts as unresponsive if the read waited there in vain:
-// its disk may be full, so the next read would wait, too. A client whose time limit is below
-// ReadAttempt would then never get to another replica.
+// noteRead is like note, for a read. The node also counts as unresponsive if the read timed out
+// there, or was canceled after slowRead. Its disk may be full, for example, so that the next read
+// would wait as well. Without this rule, a client whose timeout is shorter than ReadAttempt would
+// never reach another replica.
 func (u *unresponsiveNodes) noteRead(node string, err error, began time.Time) {
 	if err != nil && (wire.AsError(err).Code == wire.CodeReadTimeout || errors.Is(err, context.Canceled) && time.Since(began) >= slowRead) {
 		u.add(node)

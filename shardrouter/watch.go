@@ -24,15 +24,15 @@ type keyWatch struct {
 	timeout time.Duration // for opening the rows, or the subscriptions
 
 	keys     store.Keys
-	places   store.PlaceSet // that may have the keys
-	previous bool           // the client wants the values before, too
+	places   store.PlaceSet // the buckets that may contain the watched keys
+	previous bool           // the client also wants each key's value before the change
 	scope    cursorScope    // of its event ids
 
-	rows       *merge              // the present rows; nil: none are left
-	feed       watchFeed           // the changes after them
-	seen       store.Position      // what the client has been told; nil: everything until now
-	catchingUp map[wire.Shard]bool // shards that have not yet sent what there was
-	ready      bool                // the event ready was sent
+	rows       *merge              // the initial listing of the keys; nil once it has been sent
+	feed       watchFeed           // the changes that follow the initial listing
+	seen       store.Position      // the changes that the client has seen; nil means that the watch starts now
+	catchingUp map[wire.Shard]bool // shards that have not yet delivered their backlog of changes
+	ready      bool                // the "ready" event has been sent
 	wrote      time.Time           // when something was sent last
 	requested  time.Time           // when positions were requested last
 }
@@ -53,7 +53,7 @@ func (r *Router) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, erro
 		k.places, k.scope.keys = store.PlaceRange(place, place), ^k.scope.keys
 	}
 	if err := k.begin(query); err != nil {
-		k.Close() // those of some shards may be open
+		k.Close() // the subscriptions of some shards may already be open
 		return nil, err
 	}
 	return k, nil
@@ -72,13 +72,14 @@ func (k *keyWatch) begin(query kv.WatchQuery) (err error) {
 	return k.subscribe()
 }
 
-// openRows opens the present rows, and sets the position after which changes are missing.
+// openRows opens the initial listing of the watched keys, and sets k.seen to the revisions of its
+// views, so that the changes continue from there.
 func (k *keyWatch) openRows() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
 	scan := kv.ShardScan{Selection: store.Selection{Prefix: k.keys.Start}, Limit: math.MaxInt, Consistency: wire.Linearizable}
 	if !k.keys.IsPrefix {
-		scan.Limit = 1 // of all keys with this prefix it is the first one
+		scan.Limit = 1 // if the key exists, it is the first of all keys that have it as a prefix
 	}
 	return k.shards.WhileSplitting(ctx, func([]wire.Shard) (bool, error) {
 		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().PlacesByShard(k.places)))
@@ -101,9 +102,10 @@ func (k *keyWatch) openRows() error {
 	})
 }
 
-// subscribe watches all shards anew, after what the client has seen. During a split it waits for
-// the new slot table. Afterwards the position names each of the shards, before it moves on in any:
-// a new shard that it did not name would seem to move on with its parent.
+// subscribe replaces all subscriptions with new ones that start after k.seen. During a split it
+// waits for the new slot table. It then rewrites k.seen to list every subscribed shard, before any
+// event is sent. Otherwise the position of a new shard would be derived from its parent's, and
+// would appear to advance with the parent's events.
 func (k *keyWatch) subscribe() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
@@ -125,7 +127,8 @@ func (k *keyWatch) subscribe() error {
 	})
 }
 
-// Next subscribes to the changes after the last row. No changes queue up while the rows are read.
+// Next returns the next row of the initial listing. It subscribes to the changes only after the
+// last row, so that no changes queue up while the client reads the rows.
 func (k *keyWatch) Next() (wire.Entry, bool, error) {
 	for k.rows != nil {
 		row, more, err := k.rows.next()
@@ -155,7 +158,7 @@ func (k *keyWatch) Receive(send func(kv.Event) error) error {
 	for _, update := range updates {
 		var err error
 		switch {
-		case update.Err != nil: // the last one in its queue
+		case update.Err != nil: // an error is always the last update in its queue
 			err = k.resume(update.Err, send)
 		case update.Position != nil:
 			err = k.sendPosition(*update.Position, send)
@@ -169,7 +172,8 @@ func (k *keyWatch) Receive(send func(kv.Event) error) error {
 	return nil
 }
 
-// resume goes on after a replica has ended, or another shard has got some of the keys.
+// resume subscribes again after a subscription has ended, for example because its replica was
+// closed or some of the keys moved to another shard. It ends the watch if the client was too slow.
 func (k *keyWatch) resume(reason *wire.Error, send func(kv.Event) error) error {
 	if reason.Code == wire.CodeWatchSlow {
 		return k.end(reason, send)
@@ -180,8 +184,8 @@ func (k *keyWatch) resume(reason *wire.Error, send func(kv.Event) error) error {
 	return nil
 }
 
-// end returns why the watch ends. First it sends the present id, as that of the last heartbeat may
-// be too old to resume after it.
+// end returns the error with which the watch ends. It first sends the current event ID, because the
+// ID of the last heartbeat may be too old for the client to resume from.
 func (k *keyWatch) end(reason error, send func(kv.Event) error) error {
 	if k.ready {
 		_ = send(kv.Event{ID: k.eventID()})
@@ -229,15 +233,16 @@ type watchFeed struct {
 	subscriptions []kv.Subscription
 }
 
-// gapTimeout is how long a replica may take when another has said that it lacks changes. Most
-// likely all lack them, and the client must learn this before it gives up and asks again.
+// gapTimeout limits the wait for each further replica once one replica has reported that it lacks
+// the requested changes. Most likely all replicas lack them, and the client must be told so before
+// it times out and retries.
 const gapTimeout = 400 * time.Millisecond
 
-// add watches one shard at any replica that has all changes since the position.
+// add subscribes to one shard, at any replica that still has all changes after query.After.
 func (f *watchFeed) add(ctx context.Context, s *Shards, shard wire.Shard, query kv.ShardWatch) error {
 	var gap error
 	tried, replicas, timeout := 0, len(s.dir.readTargets(shard)), s.readAttempt
-	full := map[string]bool{} // nodes to which no connection is left
+	full := map[string]bool{} // nodes to which all connections for watches are in use
 	err := s.Read(ctx, shard, func(ctx context.Context, to kv.Target) error {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -255,10 +260,10 @@ func (f *watchFeed) add(ctx context.Context, s *Shards, shard wire.Shard, query 
 		}
 		if wire.AsError(err).Code == wire.CodeWatchGap {
 			if gap == nil {
-				tried = 1 // those that were tried before may have failed for a moment only
+				tried = 1 // try all replicas again, because earlier failures may have been temporary
 			}
 			gap, timeout = err, min(timeout, gapTimeout)
-			err = wire.Errorf(wire.CodeNotReady, "%v", err) // another replica may have them
+			err = wire.Errorf(wire.CodeNotReady, "%v", err) // make the error retryable, because another replica may have the changes
 		}
 		if gap != nil && tried >= replicas {
 			return gap

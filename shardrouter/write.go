@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Write carries a write out at its shard's leader. It retries only after proof that the attempt
-// before had no effect: see afterWrite. While there is no leader it waits for one.
+// Write executes a write at the shard's leader. It retries only after proof that the previous
+// attempt had no effect; see afterWrite. While there is no leader, it waits for one.
 func (s *Shards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	retry := &writeRetry{dir: s.dir, leaders: s.leaders, shard: shard, wait: s.newBackoff(), refusedBy: refusedBy{}}
 	for {
@@ -29,7 +29,7 @@ func (s *Shards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) er
 			}
 			return err
 		case writeUnknown:
-			// the node may be paused or cut off: the next write asks who leads
+			// The node may be paused or cut off, so make the next write look for the leader again.
 			s.leaders.forget(shard, to.Node)
 			return kv.FinalError(err)
 		case writeRetriable:
@@ -53,7 +53,8 @@ const (
 	writeRetriable
 )
 
-// afterWrite is the table of what may follow an attempt that ended with err.
+// afterWrite classifies the result of an attempt at a write. It implements the retry rule in
+// README.md.
 func afterWrite(err error) writeStep {
 	var noReply *kv.TransportError
 	switch {
@@ -73,9 +74,10 @@ func afterWrite(err error) writeStep {
 // accept the request. All of them prove that it was not applied.
 var retryableCodes = []wire.Code{wire.CodeMisdirected, wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled}
 
-// suspectAfter is how long a leader may take for a write before other writes ask who leads: it may
-// be cut off or stopped, and another one elected. The write itself stays where it was sent, since
-// it may be applied there.
+// suspectAfter is how long a write may take before the router stops assuming that its target leads.
+// The node may be cut off or stopped, and another leader may have been elected, so later writes
+// look for the leader again. The slow write itself is not sent elsewhere, because it may still be
+// applied.
 const suspectAfter = time.Second
 
 // tryLeader makes one attempt. If it takes longer than suspectAfter, the router forgets who leads.
@@ -93,7 +95,7 @@ type writeRetry struct {
 	wait      *await.Backoff
 	reached   bool // some replica has answered, even if only that it does not lead
 	refusedBy refusedBy
-	refusals  int   // by other nodes
+	refusals  int   // number of refusals by other nodes
 	last      error // the last attempt's; nil before the first attempt has failed
 }
 
@@ -101,9 +103,9 @@ type writeRetry struct {
 // it had said that it leads; 0 if the router had only assumed that it leads.
 type refusedBy map[string]uint64
 
-// prepareRetry records that a replica refused the write, or could not be reached. If the same one
-// did so before, it pauses. It reports whether another attempt may follow: not when other nodes
-// have refused the write wire.MaxRefusals times, and not when the time is over.
+// prepareRetry records that a replica refused the write or could not be reached. It pauses if the
+// same replica has failed before. It reports false if no further attempt may follow, because other
+// nodes have refused the write wire.MaxRefusals times or time has run out.
 func (w *writeRetry) prepareRetry(ctx context.Context, to kv.Target, term uint64, err error) bool {
 	w.last = err
 	_, refusedBefore := w.refusedBy[to.Node]
@@ -115,8 +117,8 @@ func (w *writeRetry) prepareRetry(ctx context.Context, to kv.Target, term uint64
 			return false
 		}
 	}
-	// A local leader with a stalled disk refuses at once, again and again, and is not counted.
-	// Without the pause this would be a busy loop that never ends.
+	// A local leader with a stalled disk refuses immediately every time, and local refusals are not
+	// counted. Without the pause this would be an endless busy loop.
 	if refusedBefore && w.wait.Pause(ctx, w.leaders.changed(w.shard)) != nil {
 		return false
 	}
@@ -144,7 +146,7 @@ func (w *writeRetry) nextLeader(ctx context.Context) (to kv.Target, term uint64,
 // sent the write or the time to wait is over.
 func (w *writeRetry) awaitLeader(ctx context.Context) (to kv.Target, term uint64, err error) {
 	for {
-		news := w.leaders.changed(w.shard) // before localLeader: a change in between is not missed
+		news := w.leaders.changed(w.shard) // get the channel before reading the leader, so that no change is missed
 		if to, ok := w.unlessRefused(w.leaders.local(w.shard)); ok {
 			return to, 0, nil
 		}
@@ -162,8 +164,8 @@ func (w *writeRetry) awaitLeader(ctx context.Context) (to kv.Target, term uint64
 	}
 }
 
-// unlessRefused returns where to send the write if node is to get it. ok is false if the node has
-// refused it, or is not a known replica of the shard.
+// unlessRefused returns the shard's replica on node. ok is false if that node has already refused
+// the write, or is not a known replica of the shard.
 func (w *writeRetry) unlessRefused(node string) (to kv.Target, ok bool) {
 	if _, refused := w.refusedBy[node]; refused {
 		return kv.Target{}, false
@@ -172,14 +174,15 @@ func (w *writeRetry) unlessRefused(node string) (to kv.Target, ok bool) {
 }
 
 // maySendTo reports whether the write may be sent to a node that says that it leads. A leader that
-// has refused it will usually hand over its leadership. So it gets the write again only when it
-// leads in a later term, or when half the time to wait is over.
+// has refused the write is usually about to hand over its leadership. So the write is sent to that
+// node again only if it leads in a later term, or once half of the waiting time has passed.
 func (w *writeRetry) maySendTo(found leaderAnswer) bool {
 	refusedIn, refused := w.refusedBy[found.node]
 	if !refused || w.wait.IsHalfOver() {
 		return true
 	}
-	// If the term of the refusal is not known, refusedIn is 0 and any term is later. Without a
-	// pause the node would get the write again at once, and refuse it again.
+	// If the term of the refusal is unknown, refusedIn is 0 and every term counts as later. So at
+	// least one pause is required, or the node would get the write again immediately and refuse it
+	// again.
 	return w.wait.HasBegun() && found.term > refusedIn
 }

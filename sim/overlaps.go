@@ -21,11 +21,13 @@ import (
 // the features.
 type featurePeriods struct {
 	log  oracles.CommittedLog
-	end  timeline.Time // of the run
+	end  timeline.Time // the end of the run
 	list []overlap.Period
 }
 
-// countOverlaps uses only what the host has observed: logs, messages, requests and faults.
+// countOverlaps counts how often each pair of features was in progress at the same time on the same
+// shard. It uses only what the simulator has observed from outside the nodes: logs, messages,
+// requests and faults.
 func (w *simulation) countOverlaps(logs oracles.CommittedLogs) overlap.Table {
 	var all []overlap.Period
 	for _, log := range logs {
@@ -48,7 +50,7 @@ func (p *featurePeriods) add(f overlap.Feature, from, to timeline.Time) {
 	p.list = append(p.list, overlap.Period{Feature: f, Shard: p.log.Shard, From: from, To: to})
 }
 
-// firstCommit is when a shard began to work, or the end of the run.
+// firstCommit returns the time of the first commit in log, or the end of the run if there is none.
 func (p *featurePeriods) firstCommit(log oracles.CommittedLog) timeline.Time {
 	if len(log.Steps) == 0 {
 		return p.end
@@ -76,7 +78,8 @@ func (p *featurePeriods) addEntries() {
 	}
 }
 
-// addRetries reads all logs, as the first write may be in that of a parent.
+// addRetries adds a period for each repeated write, from its first attempt to its repetition. It
+// reads the logs of all shards, because the first attempt may be in the log of the shard's parent.
 func (p *featurePeriods) addRetries(logs oracles.CommittedLogs) {
 	first := map[[2]string]timeline.Time{}
 	for _, log := range logs {
@@ -111,9 +114,10 @@ func (p *featurePeriods) addSplits(logs oracles.CommittedLogs) {
 	}
 }
 
-// addElectionsAndMoves leaves out the first election, which every shard has.
+// addElectionsAndMoves adds the periods of elections and of membership changes. It leaves out the
+// first election, which every shard has.
 func (p *featurePeriods) addElectionsAndMoves() {
-	var members tap.Entry // the last change
+	var members tap.Entry // the latest membership change
 	for i, e := range p.log.Sent {
 		if i > 0 && e.Term != p.log.Sent[i-1].Term && e.Election > 0 {
 			p.add(overlap.Election, e.Election, e.Committed)
@@ -150,7 +154,8 @@ func (p *featurePeriods) addReads(history []lin.Operation) {
 	}
 }
 
-// addCalls counts a call for all shards, except the watch of one key.
+// addCalls adds the periods of watches, listings and backups. A call counts for every shard, except
+// that a watch of one key counts only while the shard owns that key.
 func (p *featurePeriods) addCalls(calls []*tap.Call) {
 	byPath := map[string]overlap.Feature{"/v1/watch": overlap.Watch, "/v1/kv": overlap.Listing, "/v1/backup": overlap.Backup}
 	for _, c := range calls {
@@ -167,7 +172,7 @@ func (p *featurePeriods) addCalls(calls []*tap.Call) {
 	}
 }
 
-// ownsUntil returns 0 if the shard never owned the key.
+// ownsUntil returns the time until which the shard owned the key, or 0 if it never did.
 func (p *featurePeriods) ownsUntil(key string) timeline.Time {
 	if split := p.log.SplitThatMoved(key); split != nil {
 		return p.log.Entry(split.Index).Committed
@@ -178,7 +183,9 @@ func (p *featurePeriods) ownsUntil(key string) timeline.Time {
 	return 0
 }
 
-// addFaults takes a node to have a replica from the first to the last Raft message that names it.
+// addFaults adds the periods of faults on nodes that have a replica of the shard. It assumes that a
+// node has a replica from the first to the last of the shard's Raft messages that the node sent or
+// received.
 func (p *featurePeriods) addFaults(periods []traceviewer.Period, messages []*traceviewer.Message) {
 	first, last := map[string]int64{}, map[string]int64{}
 	for _, m := range messages {
@@ -201,7 +208,7 @@ func (p *featurePeriods) addFaults(periods []traceviewer.Period, messages []*tra
 	}
 }
 
-// featureOfFault returns "" if the period is no feature.
+// featureOfFault returns the feature that the period counts as, or "" if there is none.
 func featureOfFault(p traceviewer.Period) overlap.Feature {
 	if p.State == traceviewer.Fault {
 		return faults.FeatureOfClass(p.Text)

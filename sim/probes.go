@@ -60,8 +60,8 @@ func Probes() []Probe {
 	return list
 }
 
-// applicationProbes are the successes of the applications. If one never occurs, a promise was not
-// checked.
+// applicationProbes lists a probe for each kind of success of the features' clients. If a success
+// never occurs, the corresponding promise was not checked.
 func applicationProbes() []Probe {
 	probe := func(s workload.Success, line string) Probe { return Probe{ID: string(s), Line: line} }
 	return []Probe{

@@ -45,8 +45,9 @@ func (w *simulation) startHistoryClients(end timeline.Time) *cluster.Client {
 	return clients
 }
 
-// startApplications starts the programs of the features. It returns nil if there are none. A
-// restore needs an empty cluster, so the simulation first runs until that has ended.
+// startApplications starts the clients of the features, which are called applications. It returns
+// nil if there are none. A restore needs an empty cluster, so with the feature restore the
+// simulation first runs until the restore has ended.
 func (w *simulation) startApplications(end timeline.Time) *cluster.Client {
 	c := w.Schedule.Workload
 	if len(c.ApplicationFeatures()) == 0 {
@@ -59,8 +60,8 @@ func (w *simulation) startApplications(end timeline.Time) *cluster.Client {
 		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.Timeline.Now()).String(), "-catch-up", oracles.CatchUpTime.String())
 }
 
-// whyVacuous says why the run proves too little, or returns "". A feature that achieves too little
-// is a failure: see workload.FeatureProgress.
+// whyVacuous says why the run proves too little, or returns "". It does not consider the features:
+// a feature that achieves too little makes the run fail instead (see workload.FeatureProgress).
 func (w *simulation) whyVacuous() string {
 	if n := w.History.Writes(); n < oracles.MinWrites {
 		return fmt.Sprintf("%d writes were acknowledged, fewer than %d", n, oracles.MinWrites)
@@ -89,13 +90,14 @@ type Result struct {
 	// SHA-256 of the programs. A schedule gives the same run only with the same programs.
 	Programs string `json:"programs"`
 	Trace    string `json:"trace"` // SHA-256 of everything that happened
-	// SHA-256 of all memories and disks at the end. For a program that ended earlier, its memory at
-	// that time counts.
+	// Memory is a hash of all memories and disks at the end of the run. A VM that ended earlier
+	// contributes its memory as it was when the VM ended.
 	Memory   string              `json:"memory"`
 	Outcomes map[lin.Outcome]int `json:"operations"`
 	Writes   int                 `json:"writes_acknowledged"`
 	Fired    map[string]int      `json:"faults"`
-	// Faults that occurred and that Raft does not tolerate. Failures are then normal.
+	// Beyond lists the faults that occurred and that Raft does not tolerate. If there are any,
+	// failures are expected.
 	Beyond   []string          `json:"beyond_raft,omitempty"`
 	Reached  map[string]int    `json:"reached"`
 	Met      overlap.Table     `json:"features_met"`
@@ -105,7 +107,7 @@ type Result struct {
 	Wall     float64           `json:"wall_seconds"`
 	Records  uint64            `json:"records"`
 	Found    []string          `json:"found,omitempty"` // texts of Options.Find that were found
-	// why a check of the applications came to no verdict
+	// Undecided says why a check by the features' clients reached no verdict.
 	Undecided string `json:"undecided,omitempty"`
 	Vacuous   string `json:"vacuous,omitempty"` // why the run proves too little
 
@@ -116,7 +118,7 @@ type Result struct {
 	Viewer      *traceviewer.Run `json:"-"`
 }
 
-// Oracles lists the oracles that failed, each once, the first one first.
+// Oracles lists the oracles that failed, without duplicates, in the order of their first failure.
 func (r *Result) Oracles() (list []string) {
 	seen := map[string]bool{}
 	for _, f := range r.Failures {

@@ -13,10 +13,10 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// Nothing in this file draws a random number, schedules an event or writes to the trace. So the
-// trace viewer does not change its run.
+// Nothing in this file generates a random number, schedules an event or writes to the trace, so
+// collecting data for the trace viewer does not change the run.
 
-// viewer collects what was recorded, after the verdict.
+// viewer assembles the data for the trace viewer. It is called after the verdict is known.
 func (w *simulation) viewer(r *Result) *traceviewer.Run {
 	run := &traceviewer.Run{Title: fmt.Sprintf("Simulated run, seed %d", w.Schedule.Seed), Verdict: string(r.Verdict), End: int64(w.Timeline.Elapsed()),
 		Periods: w.Journal.Recorder.Periods(), Messages: w.Tap.Messages(), Operations: r.History}
@@ -37,7 +37,8 @@ func (w *simulation) viewer(r *Result) *traceviewer.Run {
 	return run
 }
 
-// addTerms takes the term of each leader from its messages, because its log line has none.
+// addTerms sets the term of each leadership period from the leader's Raft messages, because the log
+// line that begins the period has no term.
 func addTerms(periods []traceviewer.Period, messages []*traceviewer.Message) {
 	leaders := map[traceviewer.Subject][]*traceviewer.Period{}
 	for i := range periods {
@@ -68,7 +69,8 @@ func (w *simulation) explainFailures(r *Result) []traceviewer.Failure {
 		}
 		w.addWrongRead(&list[i])
 	}
-	// These three fail at the end of the run. The report knows which reply was wrong.
+	// These three oracles fail only at the end of the run. Replace their failures with the
+	// violations from the report, which say which reply was wrong.
 	ofHistory := func(f traceviewer.Failure) bool {
 		return slices.Contains([]string{"linearizability", "porcupine", "replay"}, f.Check)
 	}
@@ -78,7 +80,8 @@ func (w *simulation) explainFailures(r *Result) []traceviewer.Failure {
 	return list
 }
 
-// addWrongRead finds the read of a check that fails at the time of its reply, and quotes it.
+// addWrongRead attaches the offending read to failure f, and writes a summary. It does nothing
+// unless f occurred at the time of a reply and quotes that operation.
 func (w *simulation) addWrongRead(f *traceviewer.Failure) {
 	i := slices.IndexFunc(w.History.Ops, func(o lin.Operation) bool { return o.Return == f.At && strings.Contains(f.Detail, o.String()) })
 	if i < 0 {

@@ -1,9 +1,9 @@
 package store
 
 func (m *StateMachine) apply(c *Command) Result {
-	m.removeDueKeys(c) // D2
+	m.removeDueKeys(c) // D2: the command must not see rows that are past their deadline
 	r := m.dispatch(c)
-	m.removeDueKeys(c) // D1: it may have stored or unlocked a row that is due
+	m.removeDueKeys(c) // D1: the command may have stored or unlocked a row that is past its deadline
 	return r
 }
 
@@ -26,12 +26,12 @@ func (m *StateMachine) dispatch(c *Command) Result {
 	case c.Kind.changesTable():
 		return m.state.changeTable(c)
 	case c.Kind == CommandSplit:
-		code := m.split(c.Split) // it changes the epoch
+		code := m.split(c.Split) // must run before the epoch is read, because a split changes the epoch
 		return Result{Code: code, Epoch: m.state.epoch}
 	case c.Kind == CommandReleaseSplit:
 		return Result{Code: m.state.releaseSplit(c.Split.NewShard), Epoch: m.state.epoch}
 	}
-	return Result{Code: OK, Epoch: m.state.epoch} // a term start or a tick changes nothing
+	return Result{Code: OK, Epoch: m.state.epoch} // a term start or a tick only advances the time, which Step has done
 }
 
 func (st *state) changeTable(c *Command) Result {
@@ -40,13 +40,13 @@ func (st *state) changeTable(c *Command) Result {
 		st.table = st.table.apply(c, st.identity.ShardCount, &r)
 		st.epoch = max(st.epoch, st.table.Epoch)
 	}
-	if r.Epoch == 0 { // a planned split has an epoch of its own
+	if r.Epoch == 0 { // CommandPlanSplit has already set the epoch of the planned split
 		r.Epoch = st.epoch
 	}
 	return r
 }
 
-// init sets the identity of the state machine and the places that it owns from the start. Only the
+// init sets the identity of the state machine and the buckets that it initially owns. Only the
 // first init has an effect.
 func (m *StateMachine) init(id *Identity) Code {
 	if present := m.state.identity; present != nil {
@@ -68,8 +68,9 @@ func (m *StateMachine) init(id *Identity) Code {
 
 func (st *state) notOwner(p Place) Result { return st.ownership.notOwner(p, st.epoch) }
 
-// write executes a command for one key. It checks the ownership of the key in the order of the
-// log: this is why two shards never accept writes for the same key.
+// write executes a command for one key. Ownership of the key is checked here, when the entry is
+// applied, so every write is ordered before or after a split in the log. That is why two shards
+// never both accept writes for the same key.
 func (m *StateMachine) write(c *Command) Result {
 	if !m.state.ownership.owns(c.Key) {
 		return m.state.notOwner(PlaceOf(c.Key))
@@ -97,11 +98,11 @@ func (m *StateMachine) write(c *Command) Result {
 	return r
 }
 
-// execute executes a write of a client if its condition holds, and completes r.
+// execute executes a client's write if its condition holds, and fills in the result r.
 func (m *StateMachine) execute(c *Command, r *Result) {
 	s := &m.state.slots[r.Slot]
 	if c.Kind == CommandPut && c.Condition == Always {
-		m.store(c, r, c.Value, m.state.expiryFor(c)) // the most frequent command: no lookup before the write
+		m.store(c, r, c.Value, m.state.expiryFor(c)) // fast path for the most frequent command: the old row need not be looked up
 		return
 	}
 	switch c.Kind {
@@ -135,14 +136,15 @@ func (m *StateMachine) execute(c *Command, r *Result) {
 	}
 }
 
-// store stores a row for a command, and completes r.
+// store stores value under the command's key, and fills in the result r.
 func (m *StateMachine) store(c *Command, r *Result, value []byte, expires uint64) {
 	r.Code = m.put(r.Slot, c.Key, value, expires)
 	r.Revision = m.state.revision
 	r.Expires, r.Deadline = splitExpiry(expires)
 }
 
-// put stores a row as of now. expires is a result of expiryFor.
+// put creates or replaces a row, giving it the next revision and the time of the current entry.
+// expires is an encoded expiry as returned by expiryFor.
 func (m *StateMachine) put(slot Slot, key, value []byte, expires uint64) Code {
 	s, revision := m.touch(slot), m.state.countWrite()
 	place := s.rows.locate(key)
@@ -160,7 +162,7 @@ func (m *StateMachine) put(slot Slot, key, value []byte, expires uint64) Code {
 	return code
 }
 
-// remove removes a present row.
+// remove removes the row of key, which must exist.
 func (m *StateMachine) remove(slot Slot, key []byte, why ChangeKind) {
 	s := m.touch(slot)
 	if why == Expired {
@@ -174,7 +176,8 @@ func (m *StateMachine) remove(slot Slot, key []byte, why ChangeKind) {
 	m.recordChange(Change{Kind: why, Slot: slot, row: old, before: old})
 }
 
-// holds reports whether the condition holds for the current row, nil for an absent key.
+// holds reports whether the command's condition holds for the key's current row, which is nil if
+// the key is absent.
 func (c *Command) holds(present row) bool {
 	switch c.Condition {
 	case IfAbsent:

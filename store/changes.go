@@ -18,14 +18,16 @@ const (
 type Change struct {
 	Kind ChangeKind
 	Slot Slot
-	// row, if it was removed, and before have no value: see changeLog.record
+	// lacksOldValue is true if the old value was dropped to save memory (see changeLog.record). In
+	// that case before has no value, and for a removal neither has row.
 	lacksOldValue bool
-	// Revision is that of the shard. A row that is stored gets it, unless it is from a backup.
+	// Revision is the shard's revision after this change. A stored row has the same revision,
+	// unless the row was restored from a backup.
 	Revision Revision
 
-	previous Revision // of the change before it in its slot; 0: there was none
-	row      row      // as it is now, or as it was if it was removed
-	before   row      // nil: it was absent
+	previous Revision // revision of the preceding change in the same slot, or 0 if there was none
+	row      row      // the new row; for a removal, the row that was removed
+	before   row      // the row before the change, or nil if the key was absent
 }
 
 // Key returns the key. It is read only.
@@ -47,7 +49,8 @@ func (c *Change) Before() (Row, bool) {
 	return c.before.public(), true
 }
 
-// LacksOldValue reports whether the row that Before returns has lost its value, to save memory.
+// LacksOldValue reports whether the value of the row that Before returns was dropped to save
+// memory.
 func (c *Change) LacksOldValue() bool { return c.lacksOldValue }
 
 func (c *Change) dropOldValue() {
@@ -58,9 +61,10 @@ func (c *Change) dropOldValue() {
 	}
 }
 
-// Bytes is what the change counts against the limit of StateMachine.KeepChanges.
+// Bytes returns the size of the change, as counted against the limit set by
+// StateMachine.KeepChanges.
 func (c *Change) Bytes() uint64 {
-	if c.Kind != Stored { // both are the same row
+	if c.Kind != Stored { // for a removal, row and before are the same row
 		return changeOverhead + uint64(len(c.row))
 	}
 	return changeOverhead + uint64(len(c.row)+len(c.before))
@@ -68,44 +72,47 @@ func (c *Change) Bytes() uint64 {
 
 const changeOverhead = 96
 
-// changeLog keeps the latest changes in memory, for those who watch keys. It is no part of the
-// state: replicas may keep different numbers of changes, and snapshots have none. It is a list of
-// blocks, from the newest to the oldest. Views read it while the state machine adds to it.
+// changeLog keeps the latest changes in memory for watches. It is not part of the replicated state:
+// replicas may keep different numbers of changes, and snapshots contain none. It is a linked list
+// of blocks, from the newest to the oldest. Views read the list while the state machine appends to
+// it.
 type changeLog struct {
 	newest *changeBlock
-	before changeEnd      // of another state machine: see NewFromSplitSnapshot
-	blocks []*changeBlock // all, the oldest first
-	limit  uint64         // bytes; the newest block stays in any case
+	before changeEnd      // after a split, the end of the parent's change log; see NewFromSplitSnapshot
+	blocks []*changeBlock // all blocks, oldest first
+	limit  uint64         // in bytes; the newest block is kept even if it exceeds the limit
 	kept   uint64         // bytes of all blocks
-	views  uint64         // how many were published
+	views  uint64         // number of views published so far
 }
 
 const (
-	// A block is full with so many changes or bytes. Blocks are dropped as a whole.
+	// A block is full when it reaches either of these limits. Only whole blocks are dropped.
 	changeBlockSize  = 128
 	changeBlockBytes = 256 << 10
-	// The changes of the last two views may take so many times the limit. Otherwise one large entry
-	// would end all watches, as none could have passed on its changes yet.
+	// The changes of the last two views may exceed the limit by this factor. Otherwise one large
+	// entry would end all watches, because its changes would be dropped before any watch could
+	// deliver them.
 	recentChangesFactor = 4
 )
 
 type changeBlock struct {
 	changes [changeBlockSize]Change
-	count   int // of changes; only the state machine reads and writes it
+	count   int // number of changes in use; only the state machine's goroutine accesses it
 	bytes   uint64
-	view    uint64 // changeLog.views at its last change
-	// The block before, of which the first olderCount changes count; nil: there was none (isFirst),
-	// or it was dropped.
+	view    uint64 // value of changeLog.views when the last change was added
+	// older is the preceding block, and olderCount is how many of its changes precede this block.
+	// older is nil if that block was dropped, or if there never was one (then isFirst is true).
 	older      atomic.Pointer[changeBlock]
 	olderCount int
 	isFirst    bool
 }
 
-// KeepChanges sets how many bytes of changes the state machine keeps at most, see
-// View.ChangesSince. Call it before the first entry is applied.
+// KeepChanges sets how many bytes of recent changes the state machine keeps for View.ChangesSince.
+// Call it before the first entry is applied.
 func (m *StateMachine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
-// recordChange keeps a change that was just counted and made.
+// recordChange adds a change to the change log. The caller must already have advanced the shard's
+// revision for this change.
 func (m *StateMachine) recordChange(c Change) {
 	s := &m.state.slots[c.Slot]
 	c.Revision, c.previous = m.state.revision, s.revision
@@ -113,9 +120,10 @@ func (m *StateMachine) recordChange(c Change) {
 	m.changes.record(c)
 }
 
-// record adds a change. One entry can remove or replace a thousand large values. When half of the
-// memory for recent changes is used, old values are left out: otherwise changes would be dropped,
-// and watches of other keys would end, too.
+// record appends a change, and drops old blocks that exceed the limit. One entry can remove or
+// replace a thousand large values, so once half of the memory for recent changes is in use, record
+// no longer keeps old values. Otherwise it would have to drop whole changes, which would also end
+// the watches of unrelated keys.
 func (l *changeLog) record(c Change) {
 	if c.before != nil && l.kept > 2*changeBlockBytes && l.kept/(recentChangesFactor/2) > l.limit && len(c.before.value()) > changeOverhead {
 		c.dropOldValue()
@@ -142,7 +150,7 @@ func (l *changeLog) mustDrop(oldest *changeBlock) bool {
 	return l.kept > l.limit && (!isRecent || l.kept/recentChangesFactor > l.limit)
 }
 
-// begin adds a block.
+// begin starts a new block.
 func (l *changeLog) begin() {
 	b, before := new(changeBlock), l.end()
 	b.older.Store(before.block)
@@ -159,14 +167,14 @@ func (l *changeLog) end() changeEnd {
 	return changeEnd{l.newest, l.newest.count}
 }
 
-// changeEnd is a place in the list of changes: after the first count changes of a block.
+// changeEnd is a position in the change log: just after the first count changes of block.
 type changeEnd struct {
 	block *changeBlock
 	count int
 }
 
-// backwards is an iterator over the changes before this place, the newest first, with the place
-// before each.
+// backwards iterates over the changes that precede e, newest first. With each change it yields the
+// position just before that change.
 func (e changeEnd) backwards(yield func(changeEnd, *Change) bool) {
 	for e.block != nil {
 		for e.count > 0 {
@@ -179,11 +187,14 @@ func (e changeEnd) backwards(yield func(changeEnd, *Change) bool) {
 	}
 }
 
-// ChangesSince returns the changes of some keys after a revision of this shard, in their order. It
-// covers these places, which the shard must own. It reports false if the state machine does not
-// keep all of them. If it has dropped changes, this reads all rows among the keys.
+// ChangesSince returns, oldest first, the changes to keys that have a revision greater than after.
+// It considers only the given buckets, which the shard must own. It reports false if a matching
+// change may have been dropped from the change log. To find that out after changes were dropped, it
+// reads all rows that match keys.
 func (v *View) ChangesSince(after Revision, keys Keys, places PlaceSet) (found []*Change, complete bool) {
-	// Revisions have holes, so this does not count: each change names the one before it.
+	// Revisions are not consecutive, so counting cannot show that no change is missing. Instead,
+	// each change records the revision of the preceding change in its slot. isMissing marks the
+	// slots whose chain of changes has not yet been followed back to the revision after.
 	var isMissing [SlotCount]bool
 	missing := 0
 	for s := range places.Slots {
@@ -203,7 +214,7 @@ func (v *View) ChangesSince(after Revision, keys Keys, places PlaceSet) (found [
 		}
 	}
 	for s := range places.Slots {
-		if isMissing[s] && v.slot(s).mayHaveChanged(keys, after) { // else they were of other keys
+		if isMissing[s] && v.slot(s).mayHaveChanged(keys, after) { // dropped changes matter only if they may have affected these keys
 			return nil, false
 		}
 	}

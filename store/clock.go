@@ -1,16 +1,18 @@
 package store
 
-// Reading is the elapsed time that a leader writes into each entry. A leader starts its stopwatch
-// at 0, not before the last entry of earlier leaders was made.
+// Reading is a reading of the leader's stopwatch, which the leader writes into each entry. A leader
+// starts its stopwatch at 0, at a moment no earlier than the creation of the last entry of an
+// earlier term.
 type Reading struct {
-	Term    uint64 // in which the stopwatch was started; 0: none runs
+	Term    uint64 // the term in which the stopwatch was started, or 0 if it is not running
 	Elapsed uint64 // ms
 }
 
-// advance adds the time that passed since the last entry. The time of the state machine is elapsed
-// time, in ms. It grows only by the difference between two readings of the same term. So no time is
-// counted twice, and wall clocks have no influence. A reading of another term than that of the
-// entry is ignored: it belongs to a leadership that has ended.
+// advance adds the time that has passed since the previous entry to the state machine's time, which
+// is elapsed time in ms. That time grows only by the difference between two readings of the same
+// term, so no interval is counted twice and wall clocks have no influence. A reading whose term
+// differs from the entry's term is ignored, because it was taken during a leadership that has
+// ended.
 func (p *position) advance(term uint64, now Reading) {
 	if p.stopwatch.Term != term {
 		p.stopwatch = Reading{Term: term}
@@ -21,7 +23,8 @@ func (p *position) advance(term uint64, now Reading) {
 	}
 }
 
-// ElapsedBeforeTerm is the part of Elapsed that earlier leaders have counted, in ms.
+// ElapsedBeforeTerm returns the part of Elapsed that was counted by the leaders of earlier terms,
+// in ms.
 func (v *View) ElapsedBeforeTerm() uint64 { return v.time - min(v.time, v.stopwatch.Elapsed) }
 
 // maxTime limits times, so that sums never overflow, whatever an entry contains.

@@ -9,12 +9,12 @@ type CommandKind uint8
 const (
 	CommandInit         CommandKind = 1  // first command of a shard: its identity
 	CommandTermStart    CommandKind = 2  // a leader starts its term; changes nothing but the time
-	CommandTick         CommandKind = 3  // changes nothing but the time, by which rows expire
+	CommandTick         CommandKind = 3  // only advances the time, so that rows expire
 	CommandPut          CommandKind = 16 // store or replace a row
 	CommandDelete       CommandKind = 17 // remove a row
 	CommandRestore      CommandKind = 18 // store a row of a backup; see restore.go
 	CommandIncrement    CommandKind = 19 // add to the number in a row; see increment.go
-	CommandSetExpiry    CommandKind = 20 // give a row another expiry, or none; see expiry.go
+	CommandSetExpiry    CommandKind = 20 // change or remove the expiry of a row; see expiry.go
 	CommandDeletePrefix CommandKind = 21 // remove many rows; see deleteprefix.go
 	CommandGet          CommandKind = 22 // in transactions only: read a row
 
@@ -27,7 +27,7 @@ const (
 	CommandCommit   CommandKind = 53
 
 	CommandRegisterShard CommandKind = 32 // shard 0 only: the addresses of a shard's replicas
-	// CommandRegisterReadReplicas is the same for those that do not vote.
+	// CommandRegisterReadReplicas is like CommandRegisterShard, for the shard's read replicas.
 	CommandRegisterReadReplicas CommandKind = 62
 	// CommandPrepareRestore prepares a shard for the rows of a backup.
 	CommandPrepareRestore CommandKind = 33
@@ -48,15 +48,17 @@ const (
 	CommandInitSettings   CommandKind = 61 // takes effect only in a table that has never changed
 
 	// The commands of a split; see split.go.
-	CommandPlanSplit    CommandKind = 34 // shard 0 only: gives out the number of a new shard
-	CommandAdvanceSplit CommandKind = 35 // shard 0 only: says how far the split is
-	CommandSplit        CommandKind = 36 // hands places of this shard to a new one
-	CommandReleaseSplit CommandKind = 37 // drops what the parent kept for the new shard
-	// CommandPlanSplit for a split that the cluster has decided on by itself
+	CommandPlanSplit    CommandKind = 34 // shard 0 only: allocates the number of the new shard
+	CommandAdvanceSplit CommandKind = 35 // shard 0 only: records the progress of the split
+	CommandSplit        CommandKind = 36 // hands buckets of this shard over to the new shard
+	CommandReleaseSplit CommandKind = 37 // drops the split snapshot that the parent kept for the new shard
+	// CommandPlanAutomaticSplit is like CommandPlanSplit, for a split that the cluster starts
+	// automatically.
 	CommandPlanAutomaticSplit CommandKind = 70
 )
 
-// Condition under which a put or delete takes effect. The numbers are part of the log format.
+// Condition is the condition under which a write takes effect. The numbers are part of the log
+// format.
 type Condition uint8
 
 const (
@@ -76,7 +78,7 @@ func (k CommandKind) writesKey() bool {
 	return false
 }
 
-// isOfKey reports whether the command is for the shard that owns Command.Key.
+// isOfKey reports whether the command must be executed by the shard that owns Command.Key.
 func (k CommandKind) isOfKey() bool {
 	return k.writesKey() || k == CommandTransact || k == CommandDecide || k == CommandForget || k == CommandCommit
 }
@@ -86,34 +88,37 @@ func (k CommandKind) isOfKey() bool {
 type Command struct {
 	Kind CommandKind
 
-	// All commands for one key.
-	Key, Value []byte // Value: put and restore
-	// TTL is how long the row lives, in ms; 0: until it is deleted. An increment uses it only if it
-	// creates the row. Not for delete.
+	// The following fields are used by the commands for a single key.
+	Key, Value []byte // Value is used by put and restore
+	// TTL is the row's time to live in ms; 0 means that the row does not expire. An increment uses
+	// TTL only if it creates the row, and a delete ignores it.
 	TTL uint64
-	// Deadline, unless 0, takes the place of TTL: ms since 1970, see deadline.go.
+	// Deadline, if not 0, is used instead of TTL. It is a wall-clock time in ms since 1970; see
+	// deadline.go.
 	Deadline       uint64
-	Step           int64   // increment
-	Bounds         *Bounds // increment; nil: any sum of 64 bits
+	Step           int64   // increment: the amount to add
+	Bounds         *Bounds // increment: limits for the sum; nil allows any int64
 	Condition      Condition
 	Revision       Revision // with IfRevision
 	IdempotencyKey string   // "" = none
-	// Batched: the client sent several writes in one request.
+	// Batched is true if the client sent this write together with others in one request.
 	Batched bool
-	// Number, from 1 to MaxNumber, is for clients that use one idempotency key for many writes and
-	// send them in the order of their numbers; see checkNumber. 0: the key belongs to this write
-	// alone. After, if not 0, is a lower number that must have been executed before.
+	// Number is a sequence number from 1 to MaxNumber, for clients that send many writes in order
+	// under one idempotency key; see checkNumber. It is 0 if the idempotency key belongs to this
+	// write alone. After, if not 0, is a lower sequence number that must already have been
+	// executed.
 	Number, After uint64
 
-	// Restore: Revision is that of the row. The row is stored only while its shard counts from
-	// BaseRevision, as CommandPrepareRestore with the same BaseRevision has made it.
+	// BaseRevision identifies a restore. CommandRestore stores its row, with Revision as the row's
+	// revision, only if the shard was prepared by a CommandPrepareRestore with the same
+	// BaseRevision. See restore.go.
 	BaseRevision Revision
 
 	Deletion    *PrefixDeletion // delete prefix
 	Transaction *Transaction    // all commands of transactions
 
 	Identity *Identity // init
-	Node     string    // term start: the leader
+	Node     string    // term start: the name of the leader
 
 	// Register shard, register read replicas: Members replaces the member list of Shard.
 	Shard   wire.Shard
@@ -121,7 +126,7 @@ type Command struct {
 
 	Split *Split // plan split, advance split, split, release split snapshot
 
-	ClusterNode *Node    // register node; drain, cancel drain: Name and Draining; remove: Name
+	ClusterNode *Node    // register node: all fields; drain and cancel drain: Name, Disk and Draining; remove: Name and Disk
 	Staying     []string // names of nodes: see CommandDrainNode
 
 	Token *Token // create token; revoke token: Name
@@ -134,8 +139,9 @@ type Entry struct {
 	// Time is the wall clock of the leader, ms since 1970. Only deadlines depend on it.
 	Time      uint64
 	Stopwatch Reading
-	// ExpiryLimit is how many rows with a time to live this entry removes at most, and how many
-	// with a deadline; 0 and higher numbers than MaxExpirations mean MaxExpirations.
+	// ExpiryLimit is the maximum number of expired rows that this entry removes. It applies
+	// separately to rows with a time to live and to rows with a deadline. 0, or a value above
+	// MaxExpirations, means MaxExpirations.
 	ExpiryLimit uint64
 	Commands    []Command
 }

@@ -33,14 +33,15 @@ func (c *cursor) byte() byte {
 }
 
 func (c *cursor) uvarint() uint64 {
-	if len(c.b) > 0 && c.b[0] < 0x80 { // most are short
+	if len(c.b) > 0 && c.b[0] < 0x80 { // fast path: most numbers fit in one byte
 		v := c.b[0]
 		c.b = c.b[1:]
 		return uint64(v)
 	}
 	v, n := binary.Uvarint(c.b)
 	if n <= 0 || c.b[n-1] == 0 {
-		// a last byte of 0 makes the number longer than necessary; each value has one encoding (S4)
+		// A final byte of 0 means that the encoding is longer than necessary. It is refused because
+		// every value must have exactly one encoding (S4).
 		c.fail()
 		return 0
 	}
@@ -76,7 +77,7 @@ func (c *cursor) take(n uint64) []byte {
 	return v
 }
 
-// bytes reads a length and returns so many bytes.
+// bytes reads a length-prefixed byte string.
 func (c *cursor) bytes() []byte { return c.take(c.uvarint()) }
 
 func (c *cursor) string() string { return string(c.bytes()) }
@@ -90,8 +91,9 @@ func (c *cursor) places() PlaceSet {
 	return set
 }
 
-// count reads the number of elements that follow, each of at least size bytes. It refuses a number
-// that the rest of the input can't hold, so that a damaged one does not cause a huge allocation.
+// count reads the number of elements that follow, each of which takes at least size bytes. It
+// refuses a count that the rest of the input cannot hold, so that damaged input cannot cause a huge
+// allocation.
 func (c *cursor) count(size int) int {
 	v := c.uvarint()
 	if v > uint64(len(c.b)/size) {

@@ -6,23 +6,24 @@ import (
 	"slices"
 )
 
-// A deadline is a time of the wall clock, in ms since 1970. The state machine compares it with
-// Entry.Time, so the leader decides and all replicas agree. The rules:
+// A deadline is a wall-clock time, in ms since 1970, at which a row expires. The state machine
+// compares deadlines with Entry.Time, so only the leader's clock matters and all replicas agree. A
+// row is "due" when the time of the current entry has reached its deadline. The rules are:
 //
-//	D1  A row is absent from the first entry on whose time has reached its deadline. That may be
-//	    the entry that stores it. A locked row stays until it is unlocked.
-//	D2  An entry removes a limited number of such rows. It hides the rest: views leave them out,
-//	    and a command removes those of its keys before it is executed.
-//	D3  A row never comes back. An entry with an earlier time than the one before first removes
-//	    all rows that it would not hide.
-//	D4  Only the time of the present entry counts. So a clock that was far ahead has no effect on
-//	    rows that are stored after it was corrected.
+//	D1  A row is absent starting with the first entry at which it is due, which may be the
+//	    entry that stores it. A locked row stays until it is unlocked.
+//	D2  An entry removes only a limited number of due rows and hides the rest. Views omit
+//	    hidden rows, and a command removes the hidden rows of its keys before it executes.
+//	D3  An expired row never reappears. If an entry's time is earlier than that of the previous
+//	    entry, the entry first removes all hidden rows that are not due at the earlier time.
+//	D4  Only the time of the current entry counts. So a clock that was far ahead has no effect
+//	    on rows that are stored after the clock was corrected.
 
-// deadlineBit marks the expiry of a row as a deadline. It is above maxTime, so in the tree of
-// expiries these rows follow all that have a time to live.
+// deadlineBit marks a row's encoded expiry as a deadline. It is greater than maxTime, so in the
+// expiry tree, rows with a deadline sort after all rows with a time to live.
 const deadlineBit = 1 << 62
 
-// splitExpiry returns Row.Expires and Row.Deadline for the expiry that a row stores.
+// splitExpiry decodes the expiry stored in a row into Row.Expires and Row.Deadline.
 func splitExpiry(expiry uint64) (expires, deadline uint64) {
 	if expiry >= deadlineBit {
 		return 0, expiry - deadlineBit
@@ -30,7 +31,8 @@ func splitExpiry(expiry uint64) (expires, deadline uint64) {
 	return expiry, 0
 }
 
-// expiryFor is the expiry of a row that the command stores now; 0: none.
+// expiryFor returns the encoded expiry for a row that c stores now, or 0 if the row does not
+// expire.
 func (st *state) expiryFor(c *Command) uint64 {
 	if c.Deadline > 0 {
 		return deadlineBit + min(c.Deadline, maxTime)
@@ -43,8 +45,8 @@ func (r row) isDue(clock uint64) bool {
 	return r != nil && r.expires() > deadlineBit && r.expires()-deadlineBit <= clock
 }
 
-// deadlinesAfter yields key and deadline of the unlocked rows with a later deadline, the earliest
-// first.
+// deadlinesAfter yields the key and deadline of each unlocked row whose deadline is later than
+// clock, earliest first.
 func (s *slotContent) deadlinesAfter(clock uint64) func(yield func([]byte, uint64) bool) {
 	return func(yield func([]byte, uint64) bool) {
 		var start [expiryField]byte
@@ -59,7 +61,8 @@ func (s *slotContent) deadlinesAfter(clock uint64) func(yield func([]byte, uint6
 	}
 }
 
-// firstDeadlineAfter returns the first of deadlinesAfter; never if there is none.
+// firstDeadlineAfter returns the first result of deadlinesAfter. If there is none, the deadline is
+// the constant never.
 func (s *slotContent) firstDeadlineAfter(clock uint64) (key []byte, deadline uint64) {
 	for key, deadline := range s.deadlinesAfter(clock) {
 		return key, deadline
@@ -67,25 +70,25 @@ func (s *slotContent) firstDeadlineAfter(clock uint64) (key []byte, deadline uin
 	return nil, never
 }
 
-// passDeadlines removes or hides all rows that are due at the present entry. limit is
+// passDeadlines removes or hides all rows that are due at the current entry. limit is
 // Entry.ExpiryLimit.
 func (m *StateMachine) passDeadlines(limit uint64) {
 	st, now := m.state, min(m.clock, maxTime)
-	if now < st.hiddenUpTo { // D3
+	if now < st.hiddenUpTo { // D3: the clock went back, and hidden rows must not reappear
 		m.removeDeadlines(now, st.hiddenUpTo, never)
 	}
-	st.hiddenUpTo = 0 // D4
+	st.hiddenUpTo = 0 // D4: the times of earlier entries no longer count
 	if now < st.nextDeadline {
 		return
 	}
 	st.nextDeadline = m.removeDeadlines(0, now, min(cmp.Or(limit, MaxExpirations), MaxExpirations))
-	if st.nextDeadline <= now { // D2
+	if st.nextDeadline <= now { // D2: hide the due rows that exceeded the limit
 		st.hiddenUpTo = now
 	}
 }
 
 // removeDeadlines removes at most limit rows with after < deadline <= upTo. It returns the earliest
-// deadline above after that is left.
+// remaining deadline that is later than after.
 func (m *StateMachine) removeDeadlines(after, upTo, limit uint64) (next uint64) {
 	next = never
 	for s := range m.state.slots {
@@ -140,15 +143,14 @@ func (v *View) hiddenKeys(yield func(key []byte) bool) {
 	}
 }
 
-// NextDeadlineBound returns a time, in ms since 1970, that is not later than the deadline of any
-// unlocked row.
+// NextDeadlineBound returns a lower bound for the deadlines of all unlocked rows, in ms since 1970.
 func (v *View) NextDeadlineBound() uint64 { return v.nextDeadline }
 
-// HasHiddenRows reports whether the last entry has left rows that are past their deadline.
+// HasHiddenRows reports whether the view has rows that are past their deadline but not yet removed.
 func (v *View) HasHiddenRows() bool { return v.hiddenUpTo > 0 }
 
-// ShowsDueRow reports whether the view shows one of the keys although clock, in ms since 1970, has
-// reached its deadline.
+// ShowsDueRow reports whether any of the keys is still visible in the view although clock, in ms
+// since 1970, has reached the key's deadline.
 func (v *View) ShowsDueRow(clock uint64, keys ...[]byte) bool {
 	if clock < v.nextDeadline && v.locks == 0 {
 		return false

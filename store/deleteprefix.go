@@ -2,12 +2,13 @@ package store
 
 import "strings"
 
-// PrefixDeletion says which rows CommandDeletePrefix removes: at most MaxPrefixDeletions, in the
-// order of their keys. If there may be more, Result.LastKey is where the next command goes on.
+// PrefixDeletion selects the rows that CommandDeletePrefix removes. One command removes at most
+// MaxPrefixDeletions rows, in key order. If more rows may remain, Result.LastKey is the value of
+// Above for the next command.
 type PrefixDeletion struct {
 	Prefix string
-	Above  string   // only keys above this one; "": from the first
-	Places PlaceSet // only in these; the shard must own them all
+	Above  string   // only keys greater than this are removed; "" starts at the first key
+	Places PlaceSet // only keys in these buckets are removed; the shard must own them all
 }
 
 // MaxPrefixDeletions bounds the rows that one command removes, so that other writes do not wait
@@ -26,20 +27,20 @@ func decodePrefixDeletion(c *cursor) *PrefixDeletion {
 	return &PrefixDeletion{Prefix: c.string(), Above: c.string(), Places: c.places()}
 }
 
-// includes reports whether a key that has the prefix is meant.
+// includes reports whether the deletion covers key, which must have the prefix.
 func (d *PrefixDeletion) includes(key []byte) bool {
 	return string(key) > d.Above && d.Places.Has(PlaceOf(key))
 }
 
-// deletePrefix removes rows by prefix. If the shard does not own one of the places, it removes
-// none.
+// deletePrefix executes CommandDeletePrefix. It removes nothing unless the shard owns all of the
+// requested buckets.
 func (m *StateMachine) deletePrefix(d *PrefixDeletion) Result {
 	if foreign := d.Places.Without(m.state.ownership.places); foreign != "" {
 		return m.state.notOwner(foreign.First())
 	}
 	r := Result{Code: OK, Epoch: m.state.epoch}
 	rows := m.state.firstRows(d, MaxPrefixDeletions)
-	last := "" // of this piece; "": no bound
+	last := "" // the last key that this command covers, or "" if it covers all remaining keys
 	if len(rows) == MaxPrefixDeletions {
 		last = string(rows[len(rows)-1].key())
 	}
@@ -59,8 +60,9 @@ func (m *StateMachine) deletePrefix(d *PrefixDeletion) Result {
 	return r
 }
 
-// locksKeyOf reports whether a transaction holds a key that the deletion means, up to last. The key
-// may be absent still: another shard may have finished its part of the transaction already.
+// locksKeyOf reports whether a transaction has locked a key that the deletion covers, up to and
+// including last. A lock counts even if its key does not exist yet, because the transaction may
+// already have taken effect in another shard.
 func (st *state) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
 	if st.locks == 0 {
 		return false
@@ -75,8 +77,7 @@ func (st *state) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
 	return found
 }
 
-// firstRows returns the first rows that a deletion means, at most limit, in the order of their
-// keys.
+// firstRows returns the first limit rows that the deletion covers, in key order.
 func (st *state) firstRows(d *PrefixDeletion, limit int) (found []row) {
 	keys := Selection{Prefix: []byte(d.Prefix), After: []byte(d.Above)}
 	m := mergeRows(keys.Range(), false, func(yield func(*rowTree) bool) {

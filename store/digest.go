@@ -10,11 +10,11 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Digest is the sum, modulo 2^128, of the XXH3-128 hashes of all rows. A sum does not depend on the
-// order in which rows were written, and a row can be subtracted again. Digests find replicas that
-// differ because of a bug or damaged memory. They do not protect against rows that were made to
-// collide; whoever can write such rows can write anything else, too. A cryptographic hash would
-// make a put 20 % slower.
+// Digest is the sum, modulo 2^128, of the XXH3-128 hashes of all rows. A sum is used because it
+// does not depend on the order of writes, and because a removed row can be subtracted. Comparing
+// digests detects replicas that differ because of a bug or damaged memory. Digests do not protect
+// against deliberate collisions, but an attacker who can write such rows can write anything else,
+// too. A cryptographic hash would make a put 20% slower.
 type Digest [16]byte
 
 // String returns the digest as 32 hexadecimal digits.
@@ -55,7 +55,7 @@ type hasher struct {
 
 func newHasher() *hasher { return &hasher{sha: sha256.New()} }
 
-// The first byte of everything that is hashed says what it is.
+// Every hashed input begins with one of these bytes, which identifies the kind of input.
 const (
 	hashRow            = 'r'
 	hashExpiringRow    = 'x'
@@ -66,7 +66,7 @@ const (
 	hashSplitSnapshot  = 'p'
 )
 
-// rowSum is the digest of the part of a row after its digest.
+// rowSum hashes b. For a row, b is everything after the digest field.
 func rowSum(b []byte) sum {
 	s := xxh3.Hash128(b)
 	return sum{s.Hi, s.Lo}
@@ -80,12 +80,12 @@ func idempotencyRowSum(of Slot, o idempotencyRow) sum {
 	return rowSum(b[:])
 }
 
-// fingerprint identifies a request: requests with the same kind, key, value, condition, revision,
-// time to live, deadline and step have the same one.
+// fingerprint returns a hash that identifies a request. Requests have the same fingerprint if they
+// have the same kind, key, value, condition, revision, time to live, deadline, step and bounds.
 func (h *hasher) fingerprint(c *Command) uint64 {
 	kind := c.Kind
 	if kind.isTransaction() {
-		kind = CommandTransact // the same request may need one entry or several
+		kind = CommandTransact // a retry of the same transaction may use different commands, for example after a split
 	}
 	b := append(h.head[:0], hashRequest, byte(kind), byte(c.Condition))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.Revision))
@@ -101,7 +101,7 @@ func (h *hasher) fingerprint(c *Command) uint64 {
 	return binary.BigEndian.Uint64(h.finish(c.Value))
 }
 
-// finish returns the hash of head and value. It is valid until the next call.
+// finish returns the hash of h.head followed by value. The result is valid until the next call.
 func (h *hasher) finish(value []byte) []byte {
 	h.sha.Reset()
 	h.sha.Write(h.head)

@@ -1,24 +1,28 @@
 package store
 
-// A split divides a slot if it hands over only some of the shard's buckets in it. That takes time
-// in proportion to the rows, and writes must not wait for it. So a replica divides the slot before
-// the split, from a view and in another goroutine. The split entry then only adds what has changed
-// since. The result is the same without any preparation.
+// A split divides a slot if it hands over only some of the buckets that the shard owns in that
+// slot. Dividing takes time proportional to the number of rows, and writes must not wait that long.
+// So each replica divides the slot ahead of the split, working from a view in another goroutine.
+// The split entry then only has to apply what has changed since that view. The result is the same
+// with or without this preparation.
 
-// division has the content of a slot in two parts. It is immutable.
+// division is the content of a slot, divided into the part that stays with the shard and the part
+// that leaves for the new shard. It is immutable.
 type division struct {
-	leaving PlaceSet     // in this slot
-	source  *slotContent // as it was when the parts were made
-	// The parts have rows, expiries, locks and decisions, with their bytes and digests.
+	leaving PlaceSet     // the buckets of this slot that go to the new shard
+	source  *slotContent // the slot's content from which the parts were made
+	// The two parts hold only rows, expiries, locks and decisions, with their sizes and digests.
+	// complete adds the rest.
 	stays, leaves *slotContent
-	divided       sum // the digest of all that in source
+	divided       sum // the digest of the rows, locks and decisions of source
 }
 
-// divisions are by slot; nil: none.
+// divisions holds the prepared division of each slot, or nil for a slot that has none.
 type divisions [SlotCount]*division
 
-// divide returns the division of a slot's content, which must be immutable. It takes time in
-// proportion to what has changed since prepared, which may be nil.
+// divide divides a slot's content, which must be immutable. If the receiver has a matching division
+// of the slot, divide starts from that division, and takes time proportional to the changes since
+// it was made. The receiver may be nil.
 func (prepared *divisions) divide(slot Slot, content *slotContent, leaving PlaceSet) *division {
 	empty := new(slotContent)
 	old := &division{leaving: leaving, source: empty, stays: empty, leaves: empty}
@@ -34,7 +38,8 @@ func (prepared *divisions) divide(slot Slot, content *slotContent, leaving Place
 	return d
 }
 
-// primaryOfDecision returns nil for a decision without keys.
+// primaryOfDecision returns the primary key of a decision's transaction, or nil if the decision
+// lists no keys.
 func primaryOfDecision(r row) []byte {
 	if _, keys, _ := decodeDecision(r.value()); len(keys) > 0 {
 		return keys[0]
@@ -49,8 +54,8 @@ func (d *division) partOf(key []byte) *slotContent {
 	return d.stays
 }
 
-// follow carries the changes of one tree since old over to the parts. A row belongs to the part of
-// the key that keyOf returns; with nil, to both.
+// follow applies the differences between old and d.source in one tree to the two parts. Each row
+// goes to the part that owns the key returned by keyOf, or to both parts if keyOf returns nil.
 func (d *division) follow(old *slotContent, tree func(*slotContent) *rowTree, keyOf func(row) []byte) {
 	partsOf := func(r row) [2]*slotContent {
 		if key := keyOf(r); key != nil {
@@ -77,9 +82,10 @@ func (d *division) followExpiry(r row, isNew bool) {
 	d.partOf(r.key()[expiryField:]).expiries.follow(r, isNew)
 }
 
-// complete returns one of the parts as the content of a slot. Idempotency rows and removals do not
-// say which bucket they are about, so both parts get all of them. That is harmless: a repetition
-// goes to the owner of its key, and removals may name too many keys.
+// complete turns one of the two parts into the full content of a slot. Idempotency rows and
+// removals do not record their bucket, so both parts get all of them. That is harmless, because a
+// repeated write is routed to the shard that owns its key, and because removals is allowed to
+// include keys that were not removed.
 func (d *division) complete(part *slotContent) slotContent {
 	whole := *part
 	whole.revision, whole.idempotencyRows, whole.removals = d.source.revision, d.source.idempotencyRows, d.source.removals
@@ -87,8 +93,8 @@ func (d *division) complete(part *slotContent) slotContent {
 	return whole.fork()
 }
 
-// dividedSlots is an iterator over the slots that a split of these places divides, each with what
-// leaves it.
+// dividedSlots iterates over the slots that a split of the buckets in leaving would divide. With
+// each slot it yields the buckets that leave that slot.
 func (o *Ownership) dividedSlots(leaving PlaceSet) func(yield func(Slot, PlaceSet) bool) {
 	return func(yield func(Slot, PlaceSet) bool) {
 		for slot := range o.places.Without(leaving).Slots {
@@ -99,21 +105,21 @@ func (o *Ownership) dividedSlots(leaving PlaceSet) func(yield func(Slot, PlaceSe
 	}
 }
 
-// PrepareSplit does the work of a split of these places in advance, as of the present view. It has
-// no other effect than that the split is faster. The first call takes time in proportion to the
-// rows in the slots that are divided, a further one to the changes since. Any goroutine may call
-// it.
+// PrepareSplit does most of the work of handing over the buckets in leaving in advance, using the
+// current view. Its only effect is to make the split entry faster. The first call takes time
+// proportional to the number of rows in the divided slots; later calls take time proportional to
+// the changes since the previous call. Any goroutine may call it.
 func (m *StateMachine) PrepareSplit(leaving PlaceSet) {
 	v, earlier := m.View(), m.prepared.Load()
 	if leaving.Without(v.Places()) != "" {
-		return // the split has been executed
+		return // the split has already been applied
 	}
 	prepared := new(divisions)
 	for slot, part := range v.ownership.dividedSlots(leaving) {
 		prepared[slot] = earlier.divide(slot, v.slot(slot), part)
 	}
 	m.prepared.Store(prepared)
-	if m.View().ownership != v.ownership { // too late, and nothing else would free the memory
+	if m.View().ownership != v.ownership { // the split was applied meanwhile, so nothing else would free the preparation
 		m.prepared.CompareAndSwap(prepared, nil)
 	}
 }

@@ -2,21 +2,22 @@
 // their expiry, rows for idempotency keys, locks and decisions of transactions, the latest changes
 // for watches, the slot table (shard 0 only), digests and snapshots.
 //
-// Its only input is the log. The same entries give the same state machine, byte for byte, on every
-// replica and in every run. So no code here reads a clock, draws a random number, opens a file or a
-// socket, starts a goroutine or depends on the order of a Go map; purity_test.go checks this. Time
-// comes from the entries.
+// The log is its only input. The same entries produce the same state, byte for byte, on every
+// replica and in every run. So no code here reads a clock, generates a random number, opens a file
+// or a socket, starts a goroutine or depends on the order of a Go map; purity_test.go checks this.
+// Time comes from the entries.
 //
-// A shard can hand places to a new shard; split.go has the commands, splitsnapshot.go what the new
-// shard begins with, and division.go how a slot is divided.
+// A shard can hand some of its buckets over to a new shard. split.go has the commands for that,
+// splitsnapshot.go builds the initial state of the new shard, and division.go divides a slot
+// between the two shards.
 //
 // One goroutine calls Apply, Advance, Configure and Restore. Any goroutine can call View, which
-// returns the state machine as it was after some entry. Reading a View takes no lock, and later
-// writes never change it: rows are immutable, and the trees of each slot are copied on write. Rows
-// are in a B+ tree (rowTree), one allocation for each, without pointers. Idempotency rows are small
-// and many, so they are stored side by side in the leaves of a tree of their own (idempotencyTree).
-// A View is also the snapshot, in O(1); holding one costs the memory of the rows that were replaced
-// since.
+// returns the state as it was after some entry. Reading a View takes no lock, and later writes
+// never change it, because rows are immutable and the trees of each slot are copied on write. Rows
+// are stored in a B+ tree (rowTree); each row is a single allocation without pointers. Idempotency
+// rows are small and numerous, so they are packed into the leaves of a separate tree
+// (idempotencyTree). Taking a View is O(1), and snapshots are written from a View. Holding a View
+// keeps the rows in memory that have been replaced since it was taken.
 //
 // Invariants that the code refers to:
 //

@@ -2,11 +2,12 @@ package store
 
 import "slices"
 
-// DryRun returns the result of a command that would change nothing if it were applied next. It is
-// the result that the state machine would give. It reports false if the command would change
-// something, or if the view can't tell. A refused write with a new idempotency key does change
-// something: the refusal is stored with the key. Otherwise a delayed copy of the request could be
-// executed after its sender got the refusal.
+// DryRun returns the result that the state machine would give for c, provided that applying c next
+// would change nothing. It reports false if c would change something, or if the view cannot tell.
+//
+// A refused write with a new idempotency key does change the state, because the refusal is stored
+// under the idempotency key. Otherwise a delayed copy of the request could be executed after its
+// sender was told that it was refused.
 func (v *View) DryRun(c *Command) (Result, bool) {
 	switch {
 	case c.Kind.writesKey():
@@ -62,9 +63,10 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	return r, true
 }
 
-// dryRunRepetition handles writes whose idempotency key is known and which are refused. It
-// leaves two cases to the state machine: IdempotencyGap, as the missing write may still arrive, and
-// the repetition of a write that was applied, as it is rare.
+// dryRunRepetition is DryRun for a write with an idempotency key. It has a result only if the
+// idempotency key is known and the write is refused. Two cases are left to the state machine:
+// IdempotencyGap, because the missing write may still arrive, and the repetition of an applied
+// write, because it is rare.
 func (s *slotContent) dryRunRepetition(c *Command, r Result, inherited uint64) (Result, bool) {
 	first := s.idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
 	if first == nil || c.Number > MaxNumber {
@@ -86,8 +88,9 @@ func (v *View) Remembers(c *Command) bool {
 	return v.slot(SlotOf(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey)) != nil
 }
 
-// IsRepetition reports whether a write would not be executed, because its idempotency key and its
-// number were used before.
+// IsRepetition reports whether a write would be skipped because its idempotency key was used
+// before. For a write with a sequence number, that requires that the same or a higher number was
+// executed.
 func (v *View) IsRepetition(c *Command) bool {
 	if c.IdempotencyKey == "" {
 		return false

@@ -20,13 +20,13 @@ var ErrEntry = errors.New("log entry cannot be decoded")
 const (
 	entryVersion   = 7
 	checksumBytes  = 4
-	minCommandSize = 1 // the kind
+	minCommandSize = 1 // the shortest command consists only of its kind
 )
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
-// AppendEntry appends the encoding of e to dst. It leaves out fields that the kind of a command
-// does not have.
+// AppendEntry appends the encoding of e to dst. For each command it encodes only the fields that
+// the command's kind uses.
 func AppendEntry(dst []byte, e Entry) []byte {
 	start := len(dst)
 	dst = append(dst, entryVersion)
@@ -213,15 +213,16 @@ func (c *Command) EncodedSize() int {
 // allocates at most a fixed multiple of len(b), also for damaged input. Errors wrap ErrEntry.
 func DecodeEntry(b []byte) (Entry, error) { return decodeEntry(b, nil) }
 
-// CheckEntry returns an error if DecodeEntry would. It needs no new memory if it gets the commands
-// back that it returned.
+// CheckEntry returns an error if DecodeEntry would. To avoid allocations, pass the slice that it
+// returns as scratch in the next call.
 func CheckEntry(b []byte, scratch []Command) ([]Command, error) {
 	e, err := decodeEntry(b, scratch[:0])
 	return e.Commands, err
 }
 
-// Check returns an error if an entry with this command could not be decoded, which would stop all
-// replicas. It leaves out commands for keys, because of the cost: their parsers allow no others.
+// Check returns an error if an entry containing this command could not be decoded, which would stop
+// all replicas. To save time it skips single-key writes and transactions, whose request parsers
+// produce only valid commands.
 func (c *Command) Check() error {
 	if c.Kind.writesKey() || c.Kind.isTransaction() {
 		return nil
@@ -230,7 +231,7 @@ func (c *Command) Check() error {
 	return err
 }
 
-// decodeEntry is DecodeEntry with memory for the commands.
+// decodeEntry is like DecodeEntry, but appends the commands to scratch.
 func decodeEntry(b []byte, scratch []Command) (Entry, error) {
 	if len(b) < 1+checksumBytes {
 		return Entry{}, fmt.Errorf("%w: it has only %d bytes", ErrEntry, len(b))

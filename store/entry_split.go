@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// appendSplitCommand appends the fields of a split that the kind of the command has.
+// appendSplitCommand appends those fields of c.Split that the command's kind uses.
 func appendSplitCommand(dst []byte, c *Command) []byte {
 	s := c.Split
 	if s == nil {

@@ -95,7 +95,7 @@ func decodeComparison(c *cursor) Comparison {
 	return o
 }
 
-// size is an upper limit of the size in an entry, in bytes.
+// size returns an upper bound for the encoded size of the transaction, in bytes.
 func (t *Transaction) size() int {
 	const number = binary.MaxVarintLen64
 	n := len(t.ID) + 9*number
@@ -118,8 +118,8 @@ func (k CommandKind) isOperation() bool {
 	return false
 }
 
-// EndsTransaction reports whether the command brings a transaction to its end, for which others may
-// wait.
+// EndsTransaction reports whether the command is a step that completes a transaction: decide,
+// finish, forget or commit. Other requests may be waiting for that transaction's locks.
 func (k CommandKind) EndsTransaction() bool { return k >= CommandDecide && k <= CommandCommit }
 
 func (k CommandKind) isTransaction() bool { return k >= CommandTransact && k <= CommandCommit }

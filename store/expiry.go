@@ -6,16 +6,18 @@ import (
 	"math"
 )
 
-// A row with a time to live is removed by the first log entry whose time has reached its expiry.
-// Until then every reader sees it, so the removal has one place in the order of operations. Each
-// replica removes the same rows at the same entry. The time is that of the state machine: see
-// clock.go. deadline.go has the rules for rows that expire by the wall clock.
+// A row with a time to live is removed by the first log entry whose time has reached the row's
+// expiry. Until then every reader sees the row, so the removal happens at a single point in the
+// order of operations, and every replica removes the same rows at the same entry. Times here are
+// the state machine's elapsed time; see clock.go. deadline.go has the rules for rows that expire by
+// the wall clock.
 
 // MaxExpirations bounds the rows that expire in one entry, so that other writes do not wait long if
 // very many are due at the same time. The next entries remove the rest.
 const MaxExpirations = 1000
 
-// expiryOf is the expiry of a row that is written now with a time to live in ms; 0: none.
+// expiryOf returns the expiry of a row that is written now with a time to live of ttl ms. It
+// returns 0, meaning no expiry, if ttl is 0.
 func (st *state) expiryOf(ttl uint64) uint64 {
 	if ttl == 0 {
 		return 0
@@ -41,14 +43,16 @@ func expiryKey(r row) []byte {
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, expiryField+len(r.key())), r.expires()), r.key()...)
 }
 
-// expiryRow has only what a tree needs: a place for a digest and a type, and the key.
+// expiryRow returns the entry for r in the expiry tree. It is a minimal row: an unused digest and
+// type, followed by the key.
 func expiryRow(r row) row {
 	key := expiryKey(r)
 	entry := make(row, rowHead-1, rowHead-1+numberBytes(uint64(len(key)))+len(key))
 	return appendBytes(entry, key)
 }
 
-// firstExpiry returns the row whose time to live ends first, and when; never if there is none.
+// firstExpiry returns the key and expiry of the row whose time to live ends first. If there is no
+// such row, the expiry is the constant never.
 func (s *slotContent) firstExpiry() (key []byte, expires uint64) {
 	first := s.expiries.first()
 	if first == nil || binary.BigEndian.Uint64(first.key()) >= deadlineBit {
@@ -60,11 +64,11 @@ func (s *slotContent) firstExpiry() (key []byte, expires uint64) {
 // never is later than all times.
 const never = math.MaxUint64
 
-// expire removes rows that are due: of the lowest slots first, and there the earliest first.
-// limit is Entry.ExpiryLimit.
+// expire removes rows whose time to live has ended, in order of slot and then of expiry. limit is
+// Entry.ExpiryLimit.
 func (m *StateMachine) expire(limit uint64) {
 	st := m.state
-	if st.time < st.nextExpiry { // may be too early: the row may have been replaced
+	if st.time < st.nextExpiry { // nextExpiry is only a lower bound, because its row may have been replaced
 		return
 	}
 	left := min(cmp.Or(limit, MaxExpirations), MaxExpirations)
@@ -83,11 +87,11 @@ func (m *StateMachine) expire(limit uint64) {
 // NextExpiryBound returns a time of the state machine before which no row expires.
 func (v *View) NextExpiryBound() uint64 { return v.nextExpiry }
 
-// HasOverdueRows reports whether the last entry may have left rows that were due.
+// HasOverdueRows reports whether the view may have expired rows that the last entry did not remove.
 func (v *View) HasOverdueRows() bool { return v.nextExpiry <= v.time || v.HasHiddenRows() }
 
-// NextExpiry returns the time of the state machine at which the next row expires; the highest
-// number if none does. The next entry removes what is due.
+// NextExpiry returns the state machine time at which the next time to live ends, or math.MaxUint64
+// if no row has one. The row is removed by the first entry that reaches that time.
 func (v *View) NextExpiry() uint64 {
 	at := uint64(never)
 	for s := range SlotCount {
@@ -97,8 +101,8 @@ func (v *View) NextExpiry() uint64 {
 	return at
 }
 
-// TimeAt returns the time that the state machine has after an entry of the view's term with this
-// reading.
+// TimeAt returns the time that the state machine would have after applying an entry of the view's
+// term with the stopwatch reading r.
 func (v *View) TimeAt(r Reading) uint64 {
 	p := v.position
 	p.advance(p.term, r)

@@ -1,8 +1,9 @@
 package store
 
-// executeOnce executes a write with an idempotency key, unless it was executed before. The scope of
-// the key is the slot. The result is stored with the key, also if a condition refused the write. It
-// is not stored if the shard does not own the key, or has no space for the row.
+// executeOnce executes a write with an idempotency key, unless the write was executed before.
+// Idempotency keys are scoped to a slot. The result is stored under the idempotency key, even if
+// the write's condition was false. Nothing is stored if the shard does not own the written key, or
+// has no space for another idempotency row.
 func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 	key, check := idempotencyHash(c.IdempotencyKey), m.hasher.fingerprint(c)
 	if c.Number > 0 {
@@ -37,8 +38,8 @@ func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 	return r
 }
 
-// unlessRepeated returns the refusal of a transaction whose keys are locked, or the result that it
-// had before.
+// unlessRepeated returns refusal, unless the transaction was refused because of locked keys and has
+// already been executed under its idempotency key. In that case it returns the stored result.
 func (m *StateMachine) unlessRepeated(c *Command, refusal Result) Result {
 	if refusal.Code != Locked || c.IdempotencyKey == "" {
 		return refusal
@@ -50,11 +51,11 @@ func (m *StateMachine) unlessRepeated(c *Command, refusal Result) Result {
 	return first.replay(refusal, m.state.inherited)
 }
 
-// checkNumber returns why a write can't be executed under a key that was used before, or 0 if it
-// can. Only writes with a sequence number can share a key, each with a higher number than the last
-// one. If the client sends them in the order of their numbers, one row is enough to execute each of
-// them at most once. Kafka's idempotent producer works in the same way (KIP-98). After detects a
-// write that was lost in between.
+// checkNumber returns the reason why a write cannot be executed under an idempotency key that was
+// used before, or 0 if it can. Only writes with sequence numbers may share an idempotency key, and
+// each must have a higher number than the last. If the client sends them in order, one idempotency
+// row is enough to execute each write at most once. Kafka's idempotent producer works in the same
+// way (KIP-98). Command.After detects that an earlier write was lost.
 func (c *Command) checkNumber(last idempotencyRow) Code {
 	switch {
 	case c.Number == 0 || last.share() != sequenced || c.Number == last.number():
@@ -67,7 +68,7 @@ func (c *Command) checkNumber(last idempotencyRow) Code {
 	return 0
 }
 
-// replay completes the result of a repeated write with that of the first one.
+// replay fills in r, the result of a repeated write, from the stored result of the first execution.
 func (o idempotencyRow) replay(r Result, inherited uint64) Result {
 	r.Code, r.Revision, r.Replayed = o.code(), o.revision(), true
 	if r.Code == Incremented {
@@ -78,7 +79,8 @@ func (o idempotencyRow) replay(r Result, inherited uint64) Result {
 	return r
 }
 
-// saveIdempotencyRow stores a row in place of the one with the same key, nil if there is none.
+// saveIdempotencyRow stores the idempotency row o. before is the row that it replaces, or nil if
+// the idempotency key is new.
 func (m *StateMachine) saveIdempotencyRow(s Slot, before, o idempotencyRow) {
 	st, slot := m.state, m.touch(s)
 	if before != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// IdempotencyRowBytes is the memory of one idempotency row, in bytes, with its share of the tree.
-// TestSizesMatchTheHeap measures it. It is part of the format, because replicas must agree on when
-// the memory for these rows is full.
+// IdempotencyRowBytes is the memory that one idempotency row uses, in bytes, including its part of
+// the tree. TestSizesMatchTheHeap measures it. It is part of the format, because replicas must
+// agree on when the memory for these rows is full.
 const IdempotencyRowBytes = 56
 
 // idempotencyRow stores the first result of a request with an idempotency key, in
@@ -17,25 +17,26 @@ const IdempotencyRowBytes = 56
 //
 //	key (8) | check (8) | share and code (1) | revision (8) | index (8) | term (4) | period (4) | clock (4)
 //
-// key is a hash of the client's key. check is a hash of the request; for a write with a sequence
-// number it is the number (40 bits) and 24 bits of the hash. index is that of the log entry plus
-// state.inherited; for an increment it is the new number instead, and term is 0.
-// period is the time of the write, see periodOf. clock is the wall clock of the leader in seconds,
-// for information only. A row is immutable (S1).
+// key is a hash of the idempotency key. check is a hash of the request; for a write with a sequence
+// number, it is that number (40 bits) followed by 24 bits of the hash. index is the index of the
+// log entry plus state.inherited. For an increment, index holds the counter's new value instead,
+// and term is 0. period is the time of the write (see periodOf). clock is the leader's wall clock
+// in seconds, for information only. A row is immutable (S1).
 type idempotencyRow []byte
 
 const idempotencyRowSize = 45
 
 const (
-	shareShift = 6 // position in the byte of share and code
+	shareShift = 6 // the Share is stored in the top two bits of the byte that holds the code
 	checkBits  = 24
 	// MaxNumber is the highest sequence number of a write.
 	MaxNumber = 1<<(64-checkBits) - 1
 )
 
-// idempotencyHash is the key of a row: 64 bits of a hash. If two keys of one slot had the same
-// hash, the second would be refused as used for another request. Among a million rows the
-// probability for a new key is 1 in 10^13.
+// idempotencyHash returns the 64-bit hash under which an idempotency key is stored. If two
+// idempotency keys in one slot had the same hash, the second would be refused as already used for
+// another request. With a million rows in the slot, the probability of that is 1 in 10^13 for each
+// new idempotency key.
 func idempotencyHash(idempotencyKey string) uint64 { return xxh3.HashString(idempotencyKey) }
 
 // appendIdempotencyRow appends the row of a write with result r, executed at a position of the log.
@@ -61,8 +62,9 @@ func (o idempotencyRow) term() uint64       { return uint64(binary.BigEndian.Uin
 func (o idempotencyRow) period() uint32     { return binary.BigEndian.Uint32(o[37:]) }
 func (o idempotencyRow) clock() uint64      { return uint64(binary.BigEndian.Uint32(o[41:])) * 1000 }
 
-// entry returns index and term of the log entry that made the row. What the parent of this shard
-// executed is in the first state of this shard, at index 1 and term 1. See state.inherited.
+// entry returns the index and term of the log entry that created the row. A row inherited from the
+// parent shard is part of this shard's initial state, so entry returns index 1 and term 1 for it.
+// See state.inherited.
 func (o idempotencyRow) entry(inherited uint64) (index, term uint64) {
 	if o.index() <= inherited {
 		return 1, 1
@@ -70,22 +72,22 @@ func (o idempotencyRow) entry(inherited uint64) (index, term uint64) {
 	return o.index() - inherited, o.term()
 }
 
-// valid reports whether a row from a snapshot is possible.
+// valid reports whether a row read from a snapshot could have been written by the state machine.
 func (o idempotencyRow) valid() bool {
 	known := o.code() >= Created && o.code() <= PreconditionFailed || o.code() >= Incremented && o.code() <= ExecutedElse || o.code() == ReadsTooMuch
 	return known && o.share() < Shares && (o.share() != sequenced || o.number() > 0)
 }
 
-// IdempotencyRow says what happened to the first request with an idempotency key in one slot; for
-// writes with a sequence number, to the last one.
+// IdempotencyRow is the stored result of the first request with a given idempotency key in one
+// slot. For writes with sequence numbers, it is the result of the latest write.
 type IdempotencyRow struct {
 	Slot   Slot
 	Result Result // without Epoch
-	// of the log entry; 1 and 1 if the shard from which this one was split had it; 0 for an
-	// increment
+	// Index and Term identify the log entry that executed the request. Both are 1 if the request
+	// was executed by the shard from which this shard was split, and both are 0 for an increment.
 	Index, Term uint64
 	Time        uint64 // wall clock of the leader, ms since 1970, in whole seconds
-	Number      uint64 // of a write with a sequence number, else 0
+	Number      uint64 // the write's sequence number, or 0 if it had none
 }
 
 func (o idempotencyRow) public(s Slot, inherited uint64) IdempotencyRow {

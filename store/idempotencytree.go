@@ -15,8 +15,9 @@ type idempotencyTree struct {
 	root       idempotencyBranch
 	count      int
 	generation uint64
-	// forked is the first generation of this state machine, if another one made the older nodes.
-	// Other state machines may use the spare capacity of their leaves.
+	// forked is the first generation after the tree was forked from another state machine, or 0.
+	// Leaves under older nodes are shared with other state machines, which may append into their
+	// spare capacity, so those leaves must be clipped before this tree appends to them.
 	forked uint64
 }
 
@@ -33,7 +34,7 @@ type idempotencyNode struct {
 
 const (
 	branchBits   = 4
-	maxLeafBytes = 32 * idempotencyRowSize // larger leaves are split, as long as their keys have bits left
+	maxLeafBytes = 32 * idempotencyRowSize // larger leaves are split, unless all bits of the key are used up
 )
 
 // Len returns the number of rows.
@@ -147,7 +148,8 @@ func (t *idempotencyTree) removeFrom(b *idempotencyBranch, shift int, gone func(
 	}
 }
 
-// join turns a node with few rows into a leaf.
+// join replaces an inner node with a single leaf if all its children are leaves and they hold few
+// rows.
 func (b *idempotencyBranch) join() {
 	size := 0
 	for i := range b.node.branches {

@@ -6,28 +6,29 @@ import (
 	"slices"
 )
 
-// How long idempotency rows are kept, in ms of elapsed time. Rows older than IdempotencyLifetime
-// are removed when their space is needed. If that is not enough, rows of the slot that are older
-// than IdempotencyFloor are removed, too; younger rows never are. All this is part of the format:
-// replicas must remove the same rows.
+// These constants say how long idempotency rows are kept, in ms of elapsed time. Rows older than
+// IdempotencyLifetime are removed when their space is needed. If that frees too little, the slot
+// being written also loses its oldest rows that are older than IdempotencyFloor. Younger rows are
+// never removed. The values are part of the format, because all replicas must remove the same rows.
 const (
 	IdempotencyLifetime = 10 * 60 * 1000
 	IdempotencyFloor    = 2 * 60 * 1000
 )
 
-// Share is a part of the memory for idempotency rows. Each kind of writes has its own share, so
-// that many writes of one kind do not block the others. The numbers are part of the format.
+// Share identifies one of the quotas into which the memory for idempotency rows is divided. Each
+// kind of write has its own quota, so that many writes of one kind cannot block the other kinds.
+// The numbers are part of the format.
 type Share uint8
 
 const (
 	single    Share = 0 // writes that were sent alone
-	batched   Share = 1 // writes that were sent with others in one request; these can be much faster
-	sequenced Share = 2 // one row for all writes under one key
-	// Shares is the number of shares.
+	batched   Share = 1 // writes sent together in one request, which can arrive at a much higher rate
+	sequenced Share = 2 // writes with sequence numbers, which need only one row per idempotency key
+	// Shares is the number of quotas.
 	Shares = 3
 )
 
-// Share returns the share that holds the row of a write with an idempotency key.
+// Share returns the quota against which the idempotency row of this write is counted.
 func (c *Command) Share() Share {
 	switch {
 	case c.Number > 0:
@@ -38,7 +39,8 @@ func (c *Command) Share() Share {
 	return single
 }
 
-// limit is the maximum number of rows of a share, for all slots of a shard together.
+// limit returns the maximum number of rows in this quota, over all slots of a shard that has the
+// given number of bytes for idempotency rows.
 func (of Share) limit(bytes uint64) uint64 {
 	return bytes / IdempotencyRowBytes * [Shares]uint64{single: 10, batched: 4, sequenced: 2}[of] / 16
 }
@@ -49,7 +51,8 @@ const period = 10 * 1000 // ms
 
 func periodOf(time uint64) uint32 { return uint32(min(time/period, math.MaxUint32)) }
 
-// before returns the first period whose rows have not all reached an age, in ms.
+// before returns the earliest period that may contain rows younger than age, in ms. All rows of
+// earlier periods are at least that old.
 func before(now uint32, age uint32) uint32 { return now - min(now, age/period) }
 
 // idempotencyUsage counts the idempotency rows. Snapshots do not contain it, as it follows from the
@@ -66,7 +69,7 @@ type slotUsage struct {
 
 type periodCount struct{ period, rows uint32 }
 
-// copy takes over the counts of a slot from another shard.
+// copy copies the counts of slot s from another shard.
 func (r *idempotencyUsage) copy(s Slot, from *idempotencyUsage) {
 	for of, counts := range from.slots[s] {
 		r.rows[of] += counts.rows
@@ -128,19 +131,21 @@ func (r *idempotencyUsage) forget(s Slot, of Share, end uint32) (gone uint64) {
 	return gone
 }
 
-// slotThreshold limits the rows of one slot to so many times the number of free rows.
+// slotThreshold limits the rows of one slot to this multiple of the number of rows that are still
+// free.
 const slotThreshold = 8
 
-// fits reports whether a slot can have one more row. The limit of a slot is proportional to the
-// free space of all: many writes to a few slots can use most of the space, but never all of it, so
-// writes to other slots continue. The method comes from shared buffers of network switches
-// (Choudhury and Hahne, Dynamic Queue Length Thresholds, 1998).
+// fits reports whether a slot may have one more row. A slot's limit is proportional to the free
+// space in the whole quota. So heavy writing to a few slots can use most of the space but never all
+// of it, and writes to other slots continue. The method comes from the shared buffers of network
+// switches (Choudhury and Hahne, Dynamic Queue Length Thresholds, 1998).
 func (r *idempotencyUsage) fits(s Slot, of Share, limit uint64) bool {
 	free := limit - min(limit, r.rows[of])
 	return r.slots[s][of].rows < slotThreshold*free
 }
 
-// oldest returns the end of the periods with the oldest sixteenth of a slot's rows.
+// oldest returns the first period such that the periods before it contain at least a sixteenth of
+// the slot's rows in the given quota.
 func (r *idempotencyUsage) oldest(s Slot, of Share) (end uint32) {
 	in, sum := &r.slots[s][of], uint64(0)
 	for _, a := range in.ages {
@@ -151,8 +156,9 @@ func (r *idempotencyUsage) oldest(s Slot, of Share) (end uint32) {
 	return end
 }
 
-// makeSpace reports whether a slot can have one more row of a share. If necessary it removes rows:
-// first those of all slots that are older than IdempotencyLifetime, then the oldest of this slot.
+// makeSpace reports whether slot s may have one more row in the given quota, and removes old rows
+// if necessary. It first removes the rows of all slots that are older than IdempotencyLifetime, and
+// then the oldest rows of s, if they are older than IdempotencyFloor.
 func (m *StateMachine) makeSpace(s Slot, of Share) bool {
 	r, now := &m.state.usage, periodOf(m.state.time)
 	limit := of.limit(m.state.identity.IdempotencyBytes)
@@ -168,9 +174,10 @@ func (m *StateMachine) makeSpace(s Slot, of Share) bool {
 	return r.fits(s, of, limit)
 }
 
-// forget removes the rows of a slot and share from all periods before end. It reads every row of
-// the slot, about 50 ns each. This happens at most once in a period for expired rows, and otherwise
-// once for a sixteenth of the rows.
+// forget removes the idempotency rows of one slot and quota that were written in periods before
+// end. It has to read every idempotency row of the slot, at about 50 ns each. That cost is
+// amortized: rows past their lifetime are removed at most once per period, and younger rows are
+// removed a sixteenth at a time.
 func (m *StateMachine) forget(s Slot, of Share, end uint32) {
 	gone := m.state.usage.forget(s, of, end)
 	if gone == 0 {

@@ -14,16 +14,16 @@ type Member struct{ ID, PeerAddress, APIAddress string }
 // and it never changes.
 type Identity struct {
 	Cluster      string
-	Shard        wire.Shard // at or above ShardCount: made by a split
-	ShardCount   uint32     // when the cluster was created, 1..MaxShards
+	Shard        wire.Shard // a number at or above ShardCount means that a split created the shard
+	ShardCount   uint32     // number of shards when the cluster was created, 1..MaxShards
 	SlotFunction SlotFunction
 	// IdempotencyBytes limits the memory of the idempotency rows, in bytes as View.IdempotencyBytes
 	// counts them. With 0 every write with an idempotency key gets IdempotencyFull.
 	IdempotencyBytes uint64
 }
 
-// Check returns an error for an identity that no new cluster can have. A state machine answers
-// IdentityMismatch to an init with one.
+// Check returns an error unless id is valid for a shard of a new cluster. The state machine answers
+// IdentityMismatch to a CommandInit with an invalid identity.
 func (id Identity) Check() error {
 	if err := id.check(); err != nil {
 		return err
@@ -34,7 +34,7 @@ func (id Identity) Check() error {
 	return nil
 }
 
-// check is Check for any shard, also for one that was made by a split.
+// check is like Check, but also accepts a shard that was created by a split.
 func (id Identity) check() error {
 	switch {
 	case id.Cluster == "":

@@ -30,7 +30,7 @@ func (c *Command) sum(present row) (int64, Code) {
 	return sum, Incremented
 }
 
-// increment executes CommandIncrement. A present row keeps its expiry.
+// increment executes CommandIncrement. An existing row keeps its expiry.
 func (m *StateMachine) increment(c *Command, r *Result, present row) {
 	expires := m.state.expiryFor(c)
 	if present != nil {

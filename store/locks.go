@@ -5,17 +5,21 @@ import (
 	"strings"
 )
 
-// Each slot has a tree of the rows that transactions have locked, and one of decisions. Both use
-// the form of rows:
+// Each slot has one tree for the locks of transactions and one for their decisions. Both are
+// encoded as rows:
+//   - A lock's key is the locked key. Its value holds the transaction ID, the primary key, and the
+//     writes to the locked key in Then and in Else. The lock on the primary key also lists all keys
+//     of the transaction.
+//   - A decision's key is the transaction ID. Its value holds the decision and all keys of the
+//     transaction.
 //
-//	lock      key: the locked one   value: id, primary key, operation of Then, operation of Else, all keys if this is the primary key
-//	decision  key: the id           value: decision, all keys
-//
-// The field modified is the time of the state machine when it was made.
+// In both, the field modified is the state machine's time when the row was created.
 
-// tombstoneLifetime is how long a transaction stays aborted that had no lock of its primary key, in
-// ms of elapsed time. A request to prepare it that was on its way for so long is refused by then,
-// and one to commit it is past its deadline.
+// tombstoneLifetime is how long a tombstone is kept, in ms of elapsed time. A tombstone is an Abort
+// decision without keys, stored when a transaction is aborted while its primary key is not locked.
+// It makes a delayed CommandPrepare or CommandCommit of that transaction fail. After this time the
+// tombstone is no longer needed: the prepare request has long timed out, and the commit is past its
+// deadline (see View.CommitDeadline).
 const tombstoneLifetime = 10 * 60 * 1000
 
 // Lock says which transaction holds a key.
@@ -23,20 +27,20 @@ type Lock struct {
 	Key     []byte
 	ID      TransactionID
 	Primary []byte
-	Since   uint64 // time of the state machine
+	Since   uint64 // the state machine's time when the key was locked
 }
 
-// DecidedTransaction is a transaction whose keys may not all be finished.
+// DecidedTransaction is a transaction that has a decision, but may still hold locks in some shards.
 type DecidedTransaction struct {
 	ID       TransactionID
 	Primary  []byte
 	Decision Decision
 	Keys     [][]byte
-	Since    uint64 // time of the state machine
+	Since    uint64 // the state machine's time when the decision was stored
 }
 
-// lockValue is what a lock stores. Then and Else are nil where the transaction does not write the
-// key.
+// lockValue is the content of a lock. then and els are the transaction's writes to the locked key
+// in its Then and Else lists; each is nil if that list does not write the key.
 type lockValue struct {
 	id        TransactionID
 	primary   []byte
@@ -98,8 +102,8 @@ func decodeDecision(b []byte) (Decision, [][]byte, error) {
 	return d, keys, c.err
 }
 
-// lockOf returns the lock of a key. Locks in the state machine were encoded by it, or checked when
-// a snapshot was read.
+// lockOf returns the lock on key. Decoding cannot fail, because every lock was either encoded by
+// this state machine or verified when a snapshot was read.
 func (s *slotContent) lockOf(key []byte) (lockValue, bool) {
 	if s.locks.Len() == 0 {
 		return lockValue{}, false
@@ -150,7 +154,8 @@ func (m *StateMachine) unlock(slot Slot, key []byte) {
 	}
 }
 
-// decide stores a decision, and removes old ones without keys.
+// decide stores a decision. It also removes the slot's tombstones that are older than
+// tombstoneLifetime.
 func (m *StateMachine) decide(slot Slot, id TransactionID, d Decision, keys [][]byte) {
 	s, st := m.touch(slot), m.state
 	var old []row
@@ -169,8 +174,8 @@ func (m *StateMachine) decide(slot Slot, id TransactionID, d Decision, keys [][]
 // HasLocks reports whether transactions hold keys of this shard.
 func (v *View) HasLocks() bool { return v.locks > 0 }
 
-// LockedBy returns the transaction that holds a key. Its row may be about to change, or have
-// changed already as far as others know.
+// LockedBy returns the transaction that has locked key. The row of a locked key may be out of date:
+// the transaction may already be committed, and visible in other shards.
 func (v *View) LockedBy(key []byte) (id TransactionID, locked bool) {
 	if v.locks == 0 {
 		return id, false
@@ -179,8 +184,8 @@ func (v *View) LockedBy(key []byte) (id TransactionID, locked bool) {
 	return l.id, locked
 }
 
-// Blocks reports whether a transaction holds a key that the command needs, so that it would give
-// Locked.
+// Blocks reports whether a transaction has locked a key that c needs, so that applying c would
+// return Locked.
 func (v *View) Blocks(c *Command) (blocks bool) {
 	if v.locks == 0 {
 		return false
@@ -215,8 +220,8 @@ func (v *View) Locks() (found []Lock) {
 	return found
 }
 
-// Decided returns the transactions whose decisions this shard keeps because there may be keys to
-// finish.
+// Decided returns the transactions whose decisions this shard still keeps because some of their
+// keys may still be locked.
 func (v *View) Decided() (found []DecidedTransaction) {
 	v.eachOf(func(s *slotContent) *rowTree { return &s.decisions }, func(r row) {
 		d, keys, _ := decodeDecision(r.value())

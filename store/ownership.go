@@ -9,13 +9,13 @@ import (
 // Ownership says which keys a state machine reads and writes. It is immutable.
 type Ownership struct {
 	places    PlaceSet
-	since     Epoch           // a shard only loses places, so it has had all of them since it was made
-	handovers []handover      // in their order
-	isWhole   [SlotCount]bool // saves hashing the keys of these slots
+	since     Epoch           // the epoch in which the shard was created; it never gains buckets later
+	handovers []handover      // oldest first
+	isWhole   [SlotCount]bool // slots that the shard owns entirely, so that owns need not hash their keys
 }
 
-// handover is what a shard has handed to a new one, which may have split again since. It stays
-// known for ever, so that a split is executed only once.
+// handover records the buckets that a shard has handed to a new shard, which may itself have split
+// since. The record is kept forever, so that a repeated CommandSplit is not executed twice.
 type handover struct {
 	NewShard wire.Shard
 	Places   PlaceSet
@@ -33,7 +33,7 @@ func (o *Ownership) owns(key []byte) bool {
 	return o.isWhole[SlotOf(key)] || o.places.Has(PlaceOf(key))
 }
 
-// Since returns the epoch since which the shard owns its places.
+// Since returns the epoch since which the shard has owned its buckets.
 func (o *Ownership) Since() Epoch { return o.since }
 
 // after returns the ownership after a handover.
@@ -41,7 +41,7 @@ func (o *Ownership) after(h handover) *Ownership {
 	return newOwnership(o.places.Without(h.Places), o.since, append(slices.Clone(o.handovers), h))
 }
 
-// HandedTo returns the places that went to a shard.
+// HandedTo returns the buckets that this shard has handed over to the given shard.
 func (o *Ownership) HandedTo(shard wire.Shard) PlaceSet {
 	for _, h := range o.handovers {
 		if h.NewShard == shard {
@@ -51,7 +51,7 @@ func (o *Ownership) HandedTo(shard wire.Shard) PlaceSet {
 	return ""
 }
 
-// MovedTo returns the shard that got a place from this one; 0 if there is none.
+// MovedTo returns the shard to which this shard handed bucket p, or 0 if it never did.
 func (o *Ownership) MovedTo(p Place) wire.Shard {
 	for _, h := range o.handovers {
 		if h.Places.Has(p) {
@@ -61,16 +61,16 @@ func (o *Ownership) MovedTo(p Place) wire.Shard {
 	return 0
 }
 
-// notOwner is the result of a command for a place of another shard.
+// notOwner returns the result of a command for a bucket that this shard does not own.
 func (o *Ownership) notOwner(p Place, epoch Epoch) Result {
 	return Result{Code: NotOwner, Slot: p.Slot(), Shard: o.MovedTo(p), Epoch: epoch}
 }
 
-// Owns reports whether a key is this shard's. Check it in the view from which you read: the keys of
-// other shards look absent.
+// Owns reports whether this shard owns key. Call it on the same view that you read from, because
+// keys of other shards look absent.
 func (v *View) Owns(key []byte) bool { return v.ownership.owns(key) }
 
-// Places returns the places that the shard owns.
+// Places returns the buckets that the shard owns.
 func (v *View) Places() PlaceSet { return v.ownership.places }
 
 // Ownership returns what the shard owns and has owned. It is never nil.

@@ -2,8 +2,8 @@ package store
 
 import "fmt"
 
-// A key has a place: its slot, and its bucket in that slot. Each place belongs to one shard. These
-// numbers never change.
+// The key space is divided into slots, and each slot into buckets. Every key is in one bucket, and
+// every bucket belongs to one shard. These numbers never change.
 const (
 	SlotCount   = 256
 	BucketCount = 256 // in each slot
@@ -24,38 +24,41 @@ func SlotOf(key []byte) Slot {
 	return Slot(key[len(key)-1])
 }
 
-// Place is slot * BucketCount + bucket.
+// Place identifies a bucket, the unit of key ownership. Its value is slot*256 plus the number of
+// the bucket within its slot.
 type Place uint16
 
-// PlaceOf returns the place of a key. Its bucket is the lowest byte of its CRC-32C, which HAProxy
-// can compute, too.
+// PlaceOf returns the bucket of a key. The slot is the key's last byte, and the number within the
+// slot is the lowest byte of the key's CRC-32C, which HAProxy can compute, too.
 func PlaceOf(key []byte) Place { return SlotOf(key).Place(uint8(checksum(key))) }
 
-// Place returns the place of one of the slot's buckets.
+// Place returns the bucket with the given number within the slot.
 func (s Slot) Place(bucket uint8) Place { return Place(s)*BucketCount + Place(bucket) }
 
-// Slot returns the slot that the place is in.
+// Slot returns the slot that contains the bucket.
 func (p Place) Slot() Slot { return Slot(p / BucketCount) }
 
-// Bucket returns the number of the place within its slot.
+// Bucket returns the number of the bucket within its slot.
 func (p Place) Bucket() uint8 { return uint8(p % BucketCount) }
 
-// Epoch is the version of the assignment of places to shards, from 1; 0 before the first. Each
-// split has its own.
+// Epoch is the version of the assignment of buckets to shards. It starts at 1, and is 0 before a
+// shard is initialised. Each split gets a new epoch.
 type Epoch uint64
 
-// Revision counts the changes of a shard. A key has the revision of its last write; 0 means that it
-// is absent. A new shard goes on from the count of its parent, so the revision of a key only grows.
+// Revision counts the changes of a shard. A key has the revision of its last write; 0 means that
+// the key is absent. A shard created by a split continues from its parent's count, so the revision
+// of a key only grows.
 type Revision uint64
 
-// SlotFunction says which places the shards of a new cluster get. The numbers are part of the
-// format.
+// SlotFunction says how the buckets of a new cluster are assigned to its shards. The numbers are
+// part of the format.
 type SlotFunction uint8
 
 const (
 	// LastByte gives whole slots: the shard is slot % shard count.
 	LastByte SlotFunction = 1
-	// Hash divides all slots in the same way: the shard is bucket * shard count / BucketCount.
+	// Hash divides every slot among all shards: bucket number n of each slot goes to shard n *
+	// shard count / 256.
 	Hash SlotFunction = 2
 )
 
@@ -81,7 +84,8 @@ func (f SlotFunction) String() string {
 	return fmt.Sprintf("slot-function-%d", uint8(f))
 }
 
-// FirstPlaces returns the places of each shard of a new cluster with 1 to MaxShards shards.
+// FirstPlaces returns the initial buckets of each shard of a new cluster with 1 to MaxShards
+// shards.
 func (f SlotFunction) FirstPlaces(shardCount uint32) []PlaceSet {
 	all := make([]PlaceSet, shardCount)
 	for shard := range all {

@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// PlaceSet is an immutable set of places; "" is the empty one. It is a list of ranges in ascending
-// order that do not touch each other, each with its first and last place in two bytes, big-endian.
-// So equal sets are equal strings. The same bytes are its encoding in entries and snapshots.
+// PlaceSet is an immutable set of buckets; "" is the empty set. It is a list of ranges in ascending
+// order that neither overlap nor touch. Each range is stored as its first and last bucket, in two
+// big-endian bytes each. So equal sets are equal strings. Entries and snapshots use the same bytes
+// as the encoding.
 type PlaceSet string
 
 const rangeBytes = 4
@@ -15,7 +16,7 @@ const rangeBytes = 4
 // PlaceSetBuilder makes a set of ranges that are added in ascending order.
 type PlaceSetBuilder struct{ b []byte }
 
-// Add adds the places from first to last. They must be above all that were added before.
+// Add adds the buckets from first to last, inclusive. They must be above all buckets added before.
 func (b *PlaceSetBuilder) Add(first, last Place) {
 	if end := len(b.b) - 2; end > 0 && Place(binary.BigEndian.Uint16(b.b[end:]))+1 == first {
 		binary.BigEndian.PutUint16(b.b[end:], uint16(last))
@@ -24,20 +25,20 @@ func (b *PlaceSetBuilder) Add(first, last Place) {
 	b.b = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b.b, uint16(first)), uint16(last))
 }
 
-// Set returns all places that were added.
+// Set returns the set of all buckets that were added.
 func (b *PlaceSetBuilder) Set() PlaceSet { return PlaceSet(b.b) }
 
-// PlaceRange returns the places from first to last, which must not be lower.
+// PlaceRange returns the buckets from first to last, inclusive. last must not be less than first.
 func PlaceRange(first, last Place) PlaceSet {
 	var set PlaceSetBuilder
 	set.Add(first, last)
 	return set.Set()
 }
 
-// AllPlaces returns the set of all places.
+// AllPlaces returns the set of all buckets.
 func AllPlaces() PlaceSet { return PlaceRange(0, PlaceCount-1) }
 
-// WholeSlots returns all places of these slots.
+// WholeSlots returns all buckets of the given slots.
 func WholeSlots(slots ...Slot) PlaceSet {
 	var set PlaceSetBuilder
 	for _, s := range slices.Compact(slices.Sorted(slices.Values(slots))) {
@@ -46,12 +47,13 @@ func WholeSlots(slots ...Slot) PlaceSet {
 	return set.Set()
 }
 
-// bound returns the first place of range i/2 for an even i, else the place after its last one.
+// bound returns the i-th boundary of the set. For an even i that is the first bucket of range i/2,
+// and for an odd i it is one past the last bucket of that range.
 func (set PlaceSet) bound(i int) int { return int(set[2*i])<<8 + int(set[2*i+1]) + i%2 }
 
 func (set PlaceSet) bounds() int { return len(set) / 2 }
 
-// isValid reports whether bytes from an entry or a snapshot are a set.
+// isValid reports whether bytes read from an entry or a snapshot are a well-formed set.
 func (set PlaceSet) isValid() bool {
 	for i := 1; i < set.bounds(); i++ {
 		if set.bound(i-1) >= set.bound(i) {
@@ -61,10 +63,10 @@ func (set PlaceSet) isValid() bool {
 	return len(set)%rangeBytes == 0
 }
 
-// Has reports whether a place is in the set.
+// Has reports whether bucket p is in the set.
 func (set PlaceSet) Has(p Place) bool {
 	low, high := 0, set.bounds()
-	for low < high { // counts the bounds up to p
+	for low < high { // count the boundaries at or below p; an odd count means that p is inside a range
 		if middle := (low + high) / 2; set.bound(middle) <= int(p) {
 			low = middle + 1
 		} else {
@@ -74,7 +76,7 @@ func (set PlaceSet) Has(p Place) bool {
 	return low%2 == 1
 }
 
-// Len returns the number of places in the set.
+// Len returns the number of buckets in the set.
 func (set PlaceSet) Len() (n int) {
 	for i := 0; i < set.bounds(); i += 2 {
 		n += set.bound(i+1) - set.bound(i)
@@ -82,11 +84,11 @@ func (set PlaceSet) Len() (n int) {
 	return n
 }
 
-// First returns the lowest place of a set that is not empty.
+// First returns the lowest bucket. The set must not be empty.
 func (set PlaceSet) First() Place { return Place(set.bound(0)) }
 
-// Ranges is an iterator over the first and last place of each range, in ascending order. No range
-// goes beyond its slot.
+// Ranges iterates over the first and last bucket of each range, in ascending order. Ranges are cut
+// at slot boundaries.
 func (set PlaceSet) Ranges(yield func(first, last Place) bool) {
 	for i := 0; i < set.bounds(); i += 2 {
 		for first, end := set.bound(i), set.bound(i+1); first < end; {
@@ -99,7 +101,7 @@ func (set PlaceSet) Ranges(yield func(first, last Place) bool) {
 	}
 }
 
-// All is an iterator over the places in ascending order.
+// All iterates over the buckets in ascending order.
 func (set PlaceSet) All(yield func(Place) bool) {
 	for first, last := range set.Ranges {
 		for p := int(first); p <= int(last); p++ {
@@ -110,7 +112,7 @@ func (set PlaceSet) All(yield func(Place) bool) {
 	}
 }
 
-// Slots is an iterator over the slots with a place in the set, in ascending order.
+// Slots iterates over the slots that have a bucket in the set, in ascending order.
 func (set PlaceSet) Slots(yield func(Slot) bool) {
 	previous := -1
 	for first := range set.Ranges {
@@ -122,27 +124,28 @@ func (set PlaceSet) Slots(yield func(Slot) bool) {
 	}
 }
 
-// Union returns the places that are in either set.
+// Union returns the buckets that are in either set.
 func (set PlaceSet) Union(other PlaceSet) PlaceSet {
 	return set.combine(other, func(a, b bool) bool { return a || b })
 }
 
-// Intersection returns the places that are in both sets.
+// Intersection returns the buckets that are in both sets.
 func (set PlaceSet) Intersection(other PlaceSet) PlaceSet {
 	return set.combine(other, func(a, b bool) bool { return a && b })
 }
 
-// Without returns the places of set that are not in other.
+// Without returns the buckets of set that are not in other.
 func (set PlaceSet) Without(other PlaceSet) PlaceSet {
 	return set.combine(other, func(a, b bool) bool { return a && !b })
 }
 
-// InSlot returns the places of the set in one slot.
+// InSlot returns the buckets of the set that are in slot s.
 func (set PlaceSet) InSlot(s Slot) PlaceSet {
 	return set.Intersection(PlaceRange(s.Place(0), s.Place(BucketCount-1)))
 }
 
-// combine walks from one bound of either set to the next.
+// combine returns the buckets for which keeps returns true. It calls keeps once for each interval
+// between consecutive boundaries of the two sets.
 func (set PlaceSet) combine(other PlaceSet, keeps func(inSet, inOther bool) bool) PlaceSet {
 	var result PlaceSetBuilder
 	for at, i, j := 0, 0, 0; at < PlaceCount; {
@@ -156,7 +159,8 @@ func (set PlaceSet) combine(other PlaceSet, keeps func(inSet, inOther bool) bool
 	return result.Set()
 }
 
-// skipTo returns the first bound from i on that is above a place.
+// skipTo returns the index of the first boundary, starting at index i, that is above the given
+// bucket.
 func (set PlaceSet) skipTo(place, i int) int {
 	for set.boundOrEnd(i) <= place {
 		i++
@@ -171,8 +175,8 @@ func (set PlaceSet) boundOrEnd(i int) int {
 	return set.bound(i)
 }
 
-// CoversAllPlaces reports whether each place is in exactly one of the sets. Otherwise views of
-// different shards were taken before and after a split.
+// CoversAllPlaces reports whether every bucket is in exactly one of the sets. For sets taken from
+// views of all shards, false means that some views were taken before a split and others after it.
 func CoversAllPlaces(sets []PlaceSet) bool {
 	all, count := PlaceSet(""), 0
 	for _, set := range sets {

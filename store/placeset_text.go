@@ -28,8 +28,9 @@ func parseInterval(text string) (i interval, ok bool) {
 	return interval{uint8(first), uint8(last)}, errFirst == nil && errLast == nil && first <= last
 }
 
-// String lists the slots in ascending order, with their buckets unless these are all. For example
-// "3,9-11,101:0-127" has four whole slots and half of slot 101.
+// String lists the slots in ascending order. A slot that is only partly in the set is followed by a
+// colon and its bucket numbers. For example, "3,9-11,101:0-127" is four whole slots and half of
+// slot 101.
 func (set PlaceSet) String() string {
 	type item struct{ slots, buckets interval }
 	var items []item
@@ -56,7 +57,7 @@ func ParsePlaceSet(text string) (PlaceSet, error) {
 		return "", nil
 	}
 	var set PlaceSetBuilder
-	next := 0 // the lowest place that may follow
+	next := 0 // the lowest bucket at which the next item may start
 	for item := range strings.SplitSeq(text, ",") {
 		slotText, bucketText, isPart := strings.Cut(item, ":")
 		slots, ok := parseInterval(slotText)

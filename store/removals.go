@@ -18,9 +18,9 @@ func (k Keys) Has(key []byte) bool {
 	return bytes.HasPrefix(key, k.Start) && (k.IsPrefix || len(key) == len(k.Start))
 }
 
-// mayHaveChanged reports false only if none of the keys has changed after a revision. It does not
-// need the changes that the state machine keeps: a row that was stored has a later revision, and
-// one that was removed is in the removals.
+// mayHaveChanged reports false only if none of the keys has changed after the given revision. It
+// works without the change log: a key that was written has a row with a later revision, and a key
+// that was removed is covered by s.removals.
 func (s *slotContent) mayHaveChanged(keys Keys, after Revision) bool {
 	if after < s.removals.since {
 		return true
@@ -31,23 +31,26 @@ func (s *slotContent) mayHaveChanged(keys Keys, after Revision) bool {
 			return true
 		}
 		if !keys.IsPrefix {
-			return false // it has been there all the time
+			return false // the only key has existed unchanged since that revision
 		}
 	}
 	return s.removals.mayHave(keys, after)
 }
 
-// removals says in bounded memory which keys of a slot were removed, and when. It may name too many
-// keys, but never too few. It is in snapshots, but not in digests: no write depends on it.
+// removals summarizes, in bounded memory, which keys of a slot were removed and when. It may
+// include keys that were not removed, but never omits a removed key. It is stored in snapshots, but
+// digests do not cover it, because no write depends on it.
 type removals struct {
-	// since is the last change that stored a row of a backup. Such a row has an old revision, so
-	// nothing can be said about an earlier time.
+	// since is the revision of the last change that restored a row from a backup. A restored row
+	// keeps its old revision, so row revisions cannot show whether a key has changed after a
+	// revision lower than since.
 	since Revision
-	// Views share the array, so its elements never change.
+	// ranges shares its array with views, so existing elements must never be modified.
 	ranges []removedRange
 }
 
-// removedRange says that keys from first to last were removed, at revision or earlier.
+// removedRange says that some keys between first and last, inclusive, were removed at revision or
+// earlier.
 type removedRange struct {
 	first, last string // cut to removedKeyBytes
 	revision    Revision
@@ -77,13 +80,13 @@ func (r *removals) mayHave(keys Keys, after Revision) bool {
 	})
 }
 
-// mergeRanges returns at most half of maxRemovedRanges that cover the given ones. It joins the
-// neighbours with the longest common prefix. So any number of removed keys "session:..." do not
-// concern a watch of "settings:".
+// mergeRanges merges the given ranges into at most maxRemovedRanges/2 ranges that cover them all.
+// It prefers to join neighbours that have a long common prefix. So no matter how many keys
+// "session:..." are removed, a watch of "settings:" is not affected.
 func mergeRanges(ranges []removedRange) []removedRange {
 	ranges = slices.Clone(ranges)
 	slices.SortFunc(ranges, func(a, b removedRange) int { return strings.Compare(a.first, b.first) })
-	type gap struct{ index, commonBytes int } // before ranges[index]
+	type gap struct{ index, commonBytes int } // the gap just before ranges[index]
 	gaps, last := make([]gap, 0, maxRemovedRanges), ranges[0].last
 	for i, r := range ranges {
 		if r.first > last {

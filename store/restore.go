@@ -2,29 +2,33 @@ package store
 
 import "bytes"
 
-// A restore brings rows back with the revisions that they had. First it prepares the shards: each
-// empty one counts its revisions from Command.BaseRevision on, which is above all revisions in the
-// archive. Then it stores the rows. A shard takes them until the first ordinary write, so that
-//   - a shard that takes rows was empty when it was prepared, and nobody else has written to it;
-//   - a copy of a restore command that comes late can't bring back a key that was deleted since.
+// A restore brings rows back with their original revisions, in two steps. First it prepares the
+// shards: each shard must be empty, and raises its revision counter to Command.BaseRevision, which
+// is above all revisions in the backup. Then it stores the rows. A shard accepts restored rows only
+// until its first ordinary write. This guarantees that:
+//   - a shard that accepts rows was empty when it was prepared, and nobody else has written to it;
+//   - a delayed copy of a restore command cannot bring back a key that was deleted since.
 
 // restoreState is the last restore for which a shard was prepared.
 type restoreState struct {
-	from   Revision // its Command.BaseRevision; 0: there was none
-	isOpen bool     // no client has written since
+	from   Revision // the restore's Command.BaseRevision, or 0 if the shard was never prepared
+	isOpen bool     // true until the first ordinary write after the preparation
 }
 
-// RestoreStep divides the difference between two Command.BaseRevision for the same backup.
+// RestoreStep relates the attempts to restore one backup: their base revisions
+// (Command.BaseRevision) differ by a multiple of RestoreStep, so the remainder identifies the
+// backup.
 const RestoreStep = 1 << 20
 
-// Continues reports whether a restore that counts from r may go on with the rows of one that
-// counted from earlier. r may be higher, as another cluster may have been in use in between.
+// Continues reports whether a restore with base revision r may keep the rows stored by a restore
+// with base revision earlier, which is the case if both are for the same backup. r may be higher
+// than earlier, because another cluster may have issued more revisions in between.
 func (r Revision) Continues(earlier Revision) bool {
 	return earlier > 0 && r >= earlier && (r-earlier)%RestoreStep == 0
 }
 
-// mayPrepare reports whether a restore that counts from at on may begin in a shard, or go on. It
-// cannot go on after the write of a client, even if the shard is empty again.
+// mayPrepare reports whether a restore with base revision at may begin or continue in this shard. A
+// restore cannot continue after a client's write, even if the shard has become empty again.
 func (r *revisions) mayPrepare(at Revision, content totals) bool {
 	if at.Continues(r.restore.from) {
 		return r.restore.isOpen
@@ -41,8 +45,8 @@ func (m *StateMachine) prepareRestore(at Revision) Result {
 	return Result{Code: OK, Epoch: st.epoch}
 }
 
-// restoring is what a restore command comes to in its slot: Created, or, if it changes nothing, OK
-// (the row is there already) or RestoreConflict.
+// restoring returns the result code that a CommandRestore would have in slot s: Created if it would
+// store the row, OK if the same row already exists, and otherwise RestoreConflict.
 func (c *Command) restoring(restore restoreState, s *slotContent) Code {
 	if !restore.isOpen || restore.from != c.BaseRevision || c.Revision == 0 || c.Revision > c.BaseRevision {
 		return RestoreConflict
@@ -91,7 +95,8 @@ func (v *View) dryRunPreparation(at Revision) (Result, bool) {
 	return Result{Code: OK, Epoch: v.epoch}, v.restore.from == at
 }
 
-// RestoreRevision is the Command.BaseRevision for which this shard takes rows; 0 if it takes none.
+// RestoreRevision returns the Command.BaseRevision of the restore whose rows this shard currently
+// accepts, or 0 if it accepts none.
 func (v *View) RestoreRevision() Revision {
 	if !v.restore.isOpen {
 		return 0

@@ -19,13 +19,13 @@ const (
 	PreconditionFailed Code = 6 // the condition did not hold
 	NotOwner           Code = 7 // this shard does not own the key, or does not have the slot table
 	Uninitialised      Code = 9 // a command before the first init
-	// IdentityMismatch: init with another or an invalid identity, or register of a shard that does
-	// not exist
+	// IdentityMismatch means that CommandInit had a different or invalid identity, or that a
+	// command tried to register a shard that does not exist.
 	IdentityMismatch    Code = 10
 	IdempotencyMismatch Code = 11 // the idempotency key was used for another request
 	IdempotencyFull     Code = 12 // no space for an idempotency row: all rows are too young to be removed
-	IdempotencyPassed   Code = 13 // with a sequence number: a higher number was executed before
-	IdempotencyGap      Code = 14 // with a sequence number: the number in After was not executed
+	IdempotencyPassed   Code = 13 // a write with a higher sequence number has already been executed
+	IdempotencyGap      Code = 14 // the write with the sequence number Command.After has not been executed
 	// RestoreConflict: the shard has other data, or was written to since it was prepared for the
 	// restore.
 	RestoreConflict Code = 15
@@ -34,22 +34,24 @@ const (
 	SplitRefused Code = 16
 	// NodeRemoved: the node was removed from the cluster, and its disk never comes back.
 	NodeRemoved Code = 17
-	Incremented Code = 18 // the row has Result.Number now
-	NotANumber  Code = 19 // increment: the row has no decimal number of 64 bits
-	OutOfRange  Code = 20 // increment: the sum is beyond Command.Bounds, or beyond 64 bits
+	Incremented Code = 18 // the row's new value is Result.Number
+	NotANumber  Code = 19 // increment: the row's value is not a decimal int64
+	OutOfRange  Code = 20 // increment: the sum is outside Command.Bounds or overflows an int64
 
 	ExecutedThen Code = 21 // transaction: all comparisons held
-	ExecutedElse Code = 22 // transaction: one did not hold
-	Locked       Code = 23 // a transaction holds the key: it is free again in a moment
-	Aborted      Code = 24 // the transaction was ended before, and nothing of it was executed
-	// Forgotten: the transaction holds no lock and has no decision. Either it did not begin, or it
-	// has ended, with whatever decision. Nothing more of it will be executed.
+	ExecutedElse Code = 22 // transaction: at least one comparison was false
+	Locked       Code = 23 // a transaction has locked the key; retry shortly
+	Aborted      Code = 24 // the transaction was aborted, and none of its operations was executed
+	// Forgotten means that the shard has neither a lock nor a decision for the transaction. Either
+	// the transaction never began, or it has ended with an unknown decision. None of its operations
+	// will be executed from now on.
 	Forgotten Code = 25
 	// ReadsTooMuch: the values that the transaction reads in this shard have more than
 	// MaxTransactionReads bytes.
 	ReadsTooMuch Code = 26
 	TokenExists  Code = 27 // there is another token of this name
-	// TooManyTokens: there are MaxTokens, or the token has more than MaxTokenPermissions.
+	// TooManyTokens means that the table already has MaxTokens tokens, or that the new token's
+	// permissions exceed MaxTokenPermissions.
 	TooManyTokens Code = 28
 )
 
@@ -113,8 +115,8 @@ func (c Code) String() string {
 	return fmt.Sprintf("code-%d", uint8(c))
 }
 
-// Applied reports whether the command took effect; for a replayed result, whether the first one
-// did.
+// Applied reports whether the command took effect. For a replayed result, it reports whether the
+// first execution took effect.
 func (c Code) Applied() bool {
 	switch c {
 	case OK, Created, Replaced, Deleted, Incremented, ExecutedThen, ExecutedElse:
@@ -127,22 +129,25 @@ func (c Code) Applied() bool {
 type Result struct {
 	Code Code
 	Slot Slot // put, delete
-	// Replayed: the idempotency key was used before. Nothing happened now; the other fields are the
-	// first result.
+	// Replayed is true if the same request was executed before under its idempotency key. The
+	// command changed nothing this time, and the other fields describe the first execution.
 	Replayed bool
-	// Shard is the new shard after CommandPlanSplit. With NotOwner, it is the shard to which this
-	// one handed the key, 0 if it never did.
+	// Shard is the number of the new shard after CommandPlanSplit. With NotOwner, it is the shard
+	// to which this shard handed the key's bucket, or 0 if it never did.
 	Shard wire.Shard
-	// Revision of the key after a put; of the shard after a delete of a present key; with
-	// PreconditionFailed the current revision of the key, 0 if it is absent. Otherwise 0.
+	// Revision is the key's new revision after a put, and the shard's revision after a delete of an
+	// existing key. With PreconditionFailed it is the key's current revision, or 0 if the key is
+	// absent.
 	Revision Revision
-	Epoch    Epoch // of the slot table at that time; after CommandPlanSplit that of the split
-	// With Replayed: the log entry of the first result; 0 for an increment.
+	Epoch    Epoch // the epoch that the shard knows; after CommandPlanSplit, the epoch of the split
+	// With Replayed, ReplayIndex and ReplayTerm identify the log entry of the first execution. They
+	// are 0 for an increment.
 	ReplayIndex, ReplayTerm uint64
 	Number                  int64  // with Incremented
 	Expires, Deadline       uint64 // of the row that was written, see Row
 	Count                   uint64 // delete prefix: how many rows were removed
-	// LastKey is the last key that CommandDeletePrefix removed, if there may be more; else "".
+	// LastKey is the last key that CommandDeletePrefix removed if more keys may remain, and ""
+	// otherwise.
 	LastKey     string
-	Transaction *TransactionResult // of a transaction, except when it is replayed
+	Transaction *TransactionResult // set for a transaction, unless the result is replayed
 }

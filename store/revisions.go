@@ -7,12 +7,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// revisions is how a shard counts its changes.
+// revisions is a shard's revision counter, with the state that determines where the counter
+// started.
 type revisions struct {
 	revision Revision // the highest so far
 	restore  restoreState
-	// ancestors are the shards from which this one was split off, each with its revision at that
-	// split. The parent is the last one. The list is immutable.
+	// ancestors lists the shards from which this shard descends by splits, each with its revision
+	// at the time of the split. The direct parent is last. The list is immutable.
 	ancestors []ShardRevision
 }
 
@@ -22,15 +23,17 @@ type ShardRevision struct {
 	Revision Revision   `json:"revision"`
 }
 
-// Position says which changes somebody has seen: in each of these shards, those up to a revision.
-// It is ascending by shard. It also covers the shards that are split off from them later.
+// Position records which changes a watcher or other reader has seen: for each listed shard, all
+// changes up to a revision. It is sorted by shard. It remains usable for shards that are split off
+// from the listed shards later; see View.SeenUpTo.
 type Position []ShardRevision
 
 func (p Position) find(shard wire.Shard) (at int, found bool) {
 	return slices.BinarySearchFunc(p, shard, func(r ShardRevision, s wire.Shard) int { return cmp.Compare(r.Shard, s) })
 }
 
-// Advance notes that the changes up to a point were seen. The position must name its shard.
+// Advance records that the changes of to.Shard were seen up to to.Revision. It does nothing if p
+// does not list that shard.
 func (p Position) Advance(to ShardRevision) {
 	if at, found := p.find(to.Shard); found {
 		p[at] = to
@@ -40,9 +43,10 @@ func (p Position) Advance(to ShardRevision) {
 // Revision returns the highest revision that this shard or one of its ancestors has given out.
 func (v *View) Revision() Revision { return v.revision }
 
-// SeenUpTo returns the revision up to which a position covers the changes of this shard. If it does
-// not name the shard, the nearest ancestor that it names counts, but only up to the split: later
-// revisions of the ancestor are other changes. It reports false for a position of other data.
+// SeenUpTo returns the revision up to which p covers the changes of this shard. If p does not list
+// this shard, the nearest listed ancestor is used, but only up to the revision of the split,
+// because the ancestor's later revisions are unrelated changes. It reports false if p does not fit
+// this view: p lists neither the shard nor an ancestor, or is ahead of the shard's revision.
 func (v *View) SeenUpTo(p Position) (Revision, bool) {
 	if at, found := p.find(v.identity.Shard); found {
 		return p[at].Revision, p[at].Revision <= v.revision
@@ -61,7 +65,8 @@ func (r revisions) forChild(parent wire.Shard) revisions {
 	return r
 }
 
-// countWrite returns the revision of a client's write, which ends a restore.
+// countWrite allocates the revision for a client's write. Such a write also ends a restore that is
+// in progress.
 func (r *revisions) countWrite() Revision {
 	r.restore.isOpen = false
 	return r.countChange()

@@ -2,26 +2,27 @@ package store
 
 import "encoding/binary"
 
-// RowOverhead is the memory of a row, in bytes, without those of its key and value: other fields,
-// its share of the tree, and what the allocator adds. TestSizesMatchTheHeap measures it.
+// RowOverhead is the memory that a row uses in addition to its key and value, in bytes: its other
+// fields, its part of the tree, and the allocator's overhead. TestSizesMatchTheHeap measures it.
 const RowOverhead = 96
 
-// ExpiryOverhead is the further memory of a row that expires, besides the bytes of its key.
+// ExpiryOverhead is the additional memory, in bytes, that an expiring row uses in the expiry tree,
+// not counting the copy of its key there.
 const ExpiryOverhead = 80
 
 // Row is the data of one key.
 type Row struct {
-	Value    []byte   // read only: it is the memory of the state machine
+	Value    []byte   // read only, because it points into the state machine's memory
 	Revision Revision // of the last write
 	Created  Revision // of the write that created the key
-	// Modified is the wall clock of the leader at the last write, ms since 1970. It is information
-	// only and can go back.
+	// Modified is the leader's wall clock at the last write, in ms since 1970. It is informational
+	// only, and can go backwards.
 	Modified uint64
-	// Expires is the time of the state machine from which on the row is removed, see View.Elapsed;
-	// 0: it has no time to live.
+	// Expires is the state machine time (see View.Elapsed) at which the row's time to live ends, or
+	// 0 if the row has no time to live.
 	Expires uint64
-	// Deadline is the time of the wall clock from which on the row is absent, ms since 1970; 0: it
-	// has none. A row has at most one of Expires and Deadline.
+	// Deadline is the wall-clock time at which the row becomes absent, in ms since 1970, or 0 if
+	// the row has no deadline. At most one of Expires and Deadline is set.
 	Deadline uint64
 }
 
@@ -30,14 +31,14 @@ type Row struct {
 //
 //	digest | 'r' | length of the key | key | revision | created | modified | value
 //
-// A row that expires has 'x' in place of 'r', and its expiry between modified and value.
+// A row that expires has 'x' instead of 'r', and its expiry between modified and value.
 //
 // The digest has 16 bytes and covers everything after it. So the layout is part of the format, as
 // replicas compare digests.
 type row []byte
 
 const (
-	rowHead     = 16 + 2 // if the key is shorter than 128 bytes, so that its length takes one byte
+	rowHead     = 16 + 2 // offset of the key, if the key is shorter than 128 bytes so that its length takes one byte
 	rowFields   = 3 * 8
 	expiryField = 8
 )
@@ -51,7 +52,7 @@ func newRow(key, value []byte, revision, created Revision, modified, expires uin
 	return newRowOf(hashRow, key, value, revision, created, modified, 0)
 }
 
-// newRowOf makes a row of the given kind. Only one of hashExpiringRow has an expiry.
+// newRowOf makes a row of the given kind. expires must be 0 unless kind is hashExpiringRow.
 func newRowOf(kind byte, key, value []byte, revision, created Revision, modified, expires uint64) row {
 	size := rowHead - 1 + numberBytes(uint64(len(key))) + len(key) + rowFields + len(value)
 	if expires > 0 {
@@ -106,7 +107,7 @@ func (r row) value() []byte {
 	return r.fields()[rowFields:]
 }
 
-// expires is 0 if the row does not expire. See splitExpiry.
+// expires returns the row's encoded expiry (see splitExpiry), or 0 if the row does not expire.
 func (r row) expires() uint64 {
 	if r.isExpiring() {
 		return binary.BigEndian.Uint64(r.fields()[rowFields:])
@@ -127,12 +128,12 @@ func rowBytes(r row) uint64 {
 	return n
 }
 
-// slotContent is the data of one slot, as far as the shard owns it. The state machine changes it; a
+// slotContent is the data that the shard owns in one slot. The state machine changes it in place; a
 // View has immutable copies, made in O(1).
 type slotContent struct {
-	revision        Revision // of the shard at the last change in this slot
+	revision        Revision // the shard's revision at the last change in this slot
 	dataBytes       uint64   // of the rows
-	digest          sum      // S3: of rows and idempotency rows
+	digest          sum      // sum of the digests of all rows, idempotency rows, locks and decisions (S3)
 	rows            rowTree
 	expiries        rowTree // see expiry.go
 	idempotencyRows idempotencyTree

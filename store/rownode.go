@@ -8,15 +8,15 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Number of rows in a leaf, and of children in an inner node. The root, and nodes that were split
-// for keys in ascending order, can have fewer than minCount. With larger nodes the tree has fewer
-// levels, with smaller ones a write copies less.
+// These constants limit the number of rows in a leaf and of children in an inner node. The root,
+// and nodes that were split while keys arrived in ascending order, can have fewer than minCount.
+// Larger nodes would give the tree fewer levels, and smaller nodes would make each write copy less.
 const (
 	maxCount = 16
 	minCount = maxCount/2 - 1
 )
 
-// rowNode is a node of a rowTree. It is in one allocation with its leaf or branches.
+// rowNode is a node of a rowTree. The node and its leaf or branches struct are allocated together.
 type rowNode struct {
 	generation uint64
 	count      int // of rows or children
@@ -25,7 +25,7 @@ type rowNode struct {
 }
 
 type leaf struct {
-	tags [maxCount]byte // a hash of each key, so that find seldom reads another row
+	tags [maxCount]byte // one hash byte per key, so that find rarely reads a row that does not match
 	rows [maxCount]row
 }
 
@@ -73,9 +73,9 @@ func (n *rowNode) search(key []byte) int {
 	return i
 }
 
-// prefetch reads a byte of each key of a leaf. The CPU waits for these at the same time, whereas a
-// binary search waits for one row after the other. If it were inlined, the compiler would leave it
-// out.
+// prefetch loads all rows of a leaf into the CPU cache by reading one byte of each. The CPU
+// overlaps these cache misses, whereas a binary search would incur them one after another. The
+// function must not be inlined, or the compiler would remove the reads.
 //
 //go:noinline
 func (n *rowNode) prefetch() (unused byte) {
@@ -90,8 +90,8 @@ func (n *rowNode) endsBefore(key []byte) bool {
 	return bytes.Compare(key, n.rows[n.count-1].key()) > 0
 }
 
-// share moves rows or children between n and its right neighbour, so that n has count of them. It
-// returns the new bound of the neighbour; none if that is empty now.
+// share moves rows or children between n and its right neighbour, so that n ends up with count of
+// them. It returns the neighbour's new lower bound, which is empty if the neighbour is now empty.
 func (n *rowNode) share(right *rowNode, count int) (bound bounds) {
 	rest := n.count + right.count - count
 	if n.isLeaf() {
@@ -109,7 +109,8 @@ func (n *rowNode) share(right *rowNode, count int) (bound bounds) {
 	return bound
 }
 
-// divide changes the number of elements in left, and keeps the order. Unused elements are zero.
+// divide moves elements between left and right, keeping their order, so that the number of elements
+// in left changes from before to after. Unused elements are zero.
 func divide[T any](left, right *[maxCount]T, before, after int) {
 	var all [2 * maxCount]T
 	copy(all[:], left[:before])
@@ -118,8 +119,9 @@ func divide[T any](left, right *[maxCount]T, before, after int) {
 	copy(right[:], all[after:])
 }
 
-// bounds has a lower bound for the keys of each child, each after its length in 4 bytes. The first
-// is the bound of the node itself. Copies of a node share the string, and a search reads no row.
+// bounds holds a lower bound for the keys of each child, each preceded by its length in 4 bytes.
+// The first is also the lower bound of the node itself. Because bounds is a string, copies of a
+// node can share it, and a search of an inner node need not read any row.
 type bounds string
 
 const lowestBound bounds = "\x00\x00\x00\x00"

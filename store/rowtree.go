@@ -13,8 +13,9 @@ type rowTree struct {
 	root       *rowNode
 	rows       int
 	generation uint64
-	// tail is the last leaf if it got the last row in this generation, else nil. So rows in
-	// ascending order, as from a snapshot, need no search.
+	// tail is the rightmost leaf if the latest locate in this generation ended there, and nil
+	// otherwise. It lets rows that arrive in ascending order, as from a snapshot, be appended
+	// without a search.
 	tail *rowNode
 }
 
@@ -90,8 +91,9 @@ func (t *rowTree) writable(p **rowNode) *rowNode {
 	return *p
 }
 
-// locate returns where the row of key is stored; there is nil if the key is new. The caller must
-// store a row with this key there before it uses the tree again.
+// locate returns a pointer to where the row of key is stored. If the key is new, locate inserts a
+// nil row for it. The caller must store a row with this key through the pointer before using the
+// tree again.
 func (t *rowTree) locate(key []byte) *row {
 	if n := t.tail; n != nil && n.count < maxCount && n.endsBefore(key) {
 		return t.insert(n, n.count, key)
@@ -121,7 +123,8 @@ func (t *rowTree) locate(key []byte) *row {
 	return t.insert(n, n.search(key), key)
 }
 
-// insert adds an empty place for a row to a leaf of this generation that is not full.
+// insert inserts a nil row at index i of leaf n and returns a pointer to it. The leaf must belong
+// to the current generation and must not be full.
 func (t *rowTree) insert(n *rowNode, i int, key []byte) *row {
 	copy(n.rows[i+1:n.count+1], n.rows[i:])
 	copy(n.tags[i+1:], n.tags[i:])
@@ -131,15 +134,16 @@ func (t *rowTree) insert(n *rowNode, i int, key []byte) *row {
 	return &n.rows[i]
 }
 
-// split divides the full child i of n, because key must be added. Both nodes are of this
-// generation. After keys in ascending order the left node stays almost full instead of half full.
+// split splits the full child i of n to make room for key. Both n and the child must belong to the
+// current generation. If key belongs at the end of the child, the left node is kept almost full
+// instead of half full, so that keys in ascending order produce a compact tree.
 func (t *rowTree) split(n *rowNode, i int, key []byte) {
 	left, count := n.children[i], maxCount/2
 	switch {
 	case left.isLeaf() && left.endsBefore(key):
 		count = maxCount - 1
 	case !left.isLeaf() && left.bounds.search(key) == maxCount-1:
-		count = maxCount - 2 // rebalance needs a neighbour for each child
+		count = maxCount - 2 // the right node gets two children, because rebalance needs a sibling for each child
 	}
 	right := newRowNode(t.generation, left.isLeaf())
 	before, after := n.bounds.cut(i + 1)
@@ -156,7 +160,7 @@ func (t *rowTree) delete(key []byte) row {
 	if old == nil {
 		return nil
 	}
-	t.tail = nil // it may be merged with another leaf
+	t.tail = nil // the tail may be merged into another leaf
 	t.remove(&t.root, key)
 	if t.rows--; t.rows == 0 {
 		t.root = nil
@@ -181,7 +185,8 @@ func (t *rowTree) remove(p **rowNode, key []byte) {
 	}
 }
 
-// rebalance merges the children i-1 and i of n, or gives each a half if they have too much for one.
+// rebalance merges children i-1 and i of n. If their content does not fit in one node, it
+// distributes the content evenly between them instead.
 func (t *rowTree) rebalance(n *rowNode, i int) {
 	left, right := t.writable(&n.children[i-1]), t.writable(&n.children[i])
 	count := left.count + right.count

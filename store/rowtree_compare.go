@@ -2,9 +2,9 @@ package store
 
 import "bytes"
 
-// compareTrees calls changed for each row that only one of two immutable trees has, in the order of
-// their keys; for a replaced row first with the old one. It skips the nodes that the trees share,
-// so its time is in proportion to the changes.
+// compareTrees calls changed, in key order, for each row that is in only one of two immutable
+// trees. For a replaced row it calls changed twice, first with the old row. It skips the nodes that
+// the trees share, so it takes time proportional to the number of changes.
 func compareTrees(before, after *rowTree, changed func(r row, isNew bool)) {
 	old, now := frontierOf(before), frontierOf(after)
 	for len(old) > 0 || len(now) > 0 {
@@ -26,7 +26,7 @@ func compareTrees(before, after *rowTree, changed func(r row, isNew bool)) {
 	}
 }
 
-// follow makes a change that compareTrees has found.
+// follow applies a difference reported by compareTrees to t.
 func (t *rowTree) follow(r row, isNew bool) {
 	if isNew {
 		*t.locate(r.key()) = r
@@ -35,10 +35,11 @@ func (t *rowTree) follow(r row, isNew bool) {
 	}
 }
 
-// frontier is a stack of the subtrees and rows that are left of a tree, the lowest keys on top.
+// frontier is a stack of the subtrees and rows that have not been compared yet, with the lowest
+// keys on top.
 type frontier []subtree
 
-// subtree is a node, or a row with the height 0.
+// subtree is either a node with its height, or a single row with height 0.
 type subtree struct {
 	node   *rowNode
 	height int
@@ -60,7 +61,7 @@ func frontierOf(t *rowTree) frontier {
 	return frontier{{node: t.root, height: height}}
 }
 
-// next returns the zero subtree if nothing is left.
+// next returns the top of the stack, or the zero subtree if the stack is empty.
 func (f frontier) next() subtree {
 	if len(f) == 0 {
 		return subtree{}

@@ -28,8 +28,8 @@ func (it *rowIter) seek(start []byte) bool {
 	return it.next()
 }
 
-// seekBelow moves to the last row whose key is less than end; with nil, to the last of all. It
-// reports false if there is none.
+// seekBelow moves to the last row whose key is less than end, or to the very last row if end is
+// nil. It reports false if there is no such row.
 func (it *rowIter) seekBelow(end []byte) bool {
 	if it.root == nil {
 		return false
@@ -41,7 +41,8 @@ func (it *rowIter) seekBelow(end []byte) bool {
 // usualDepth is enough for some 100,000 rows in one slot.
 const usualDepth = 5
 
-// descend sets the path to where key is or would be, or with toEnd after the last row.
+// descend sets the path to the position where key is or would be inserted. If toEnd is true, it
+// sets the path to just after the last row instead.
 func (it *rowIter) descend(key []byte, toEnd bool) {
 	n := it.root
 	for it.path = slices.Grow(it.path[:0], usualDepth); !n.isLeaf(); {
@@ -131,7 +132,7 @@ func (n *rowNode) countRows(keys KeyRange) (count int) {
 		last = n.bounds.search(keys.end)
 	}
 	for i := first; i <= last; i++ {
-		var inChild KeyRange // the children in between need no search
+		var inChild KeyRange // children between first and last are entirely in the range
 		if i == first {
 			inChild.start = keys.start
 		}

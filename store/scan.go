@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Scan calls fn for each selected row of this shard, in order, until fn returns false. For a common
-// prefix it passes the zero Row, and does not read the other keys with that prefix. fn can keep the
-// key; the value is read only.
+// Scan calls fn for each selected row of this shard, in order, until fn returns false. Keys that
+// share a common prefix (see Selection.Delimiter) produce a single call with that prefix and the
+// zero Row, and Scan skips over them without reading them. fn may keep the key; the value is read
+// only.
 func (v *View) Scan(s Selection, fn func(key []byte, row Row) bool) {
 	m := mergeRows(s.Range(), s.Reverse, func(yield func(*rowTree) bool) {
 		for slot := range SlotCount {
@@ -31,8 +32,9 @@ func (v *View) Scan(s Selection, fn func(key []byte, row Row) bool) {
 	}
 }
 
-// Count returns the number of keys that Scan finds in a range. Keys also counts those that are past
-// their deadline and not yet removed. Of the other rows, Count reads only those at the two ends.
+// Count returns the number of keys that Scan would find in a range. Unlike View.Keys, it excludes
+// rows that are past their deadline but not yet removed. Apart from those, it reads only the rows
+// at the two ends of the range.
 func (v *View) Count(keys KeyRange) (count uint64) {
 	for s := range SlotCount {
 		count += uint64(v.slot(Slot(s)).rows.count(keys))
@@ -45,11 +47,11 @@ func (v *View) Count(keys KeyRange) (count uint64) {
 	return count
 }
 
-// MayHaveChanged reports false only if no selected key was stored, removed or hidden after a
-// revision of this shard. It covers the places that the shard owns now.
+// MayHaveChanged reports false only if no selected key was stored, removed or hidden after the
+// given revision of this shard. It covers the buckets that the shard owns now.
 func (v *View) MayHaveChanged(s Selection, after Revision) bool {
 	keys := s.Range()
-	for key := range v.hiddenKeys { // they count as changes only when they are removed
+	for key := range v.hiddenKeys { // hidden rows appear in the change log only once they are removed
 		if keys.Has(key) {
 			return true
 		}
@@ -69,7 +71,7 @@ type scanner struct {
 type merge struct {
 	keys    KeyRange
 	reverse bool
-	heap    []*scanner // a binary heap of those that have a row, the next one first
+	heap    []*scanner // a binary heap of the scanners that still have rows, with the next row on top
 }
 
 func mergeRows(keys KeyRange, reverse bool, trees func(yield func(*rowTree) bool)) *merge {
@@ -93,7 +95,8 @@ func (m *merge) seek(sc *scanner) bool {
 	return sc.iter.seek(m.keys.start) && m.load(sc)
 }
 
-// load takes the current row of the iterator. It reports false if it is outside the range.
+// load copies the iterator's current row and key into sc. It reports false if the row is outside
+// the range.
 func (m *merge) load(sc *scanner) bool {
 	sc.row = sc.iter.row()
 	sc.key = sc.row.key()
@@ -109,7 +112,8 @@ func (m *merge) advance() {
 	}
 }
 
-// skipTo continues with a later part of the range. Only the slots that are before it seek.
+// skipTo narrows the range to rest, a later part of it. Only scanners that are positioned before
+// rest have to seek.
 func (m *merge) skipTo(rest KeyRange) {
 	for m.keys = rest; len(m.heap) > 0 && !rest.Has(m.heap[0].key); {
 		m.reorder(m.seek(m.heap[0]))

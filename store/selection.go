@@ -9,12 +9,14 @@ import (
 // value is all keys in ascending order of their bytes.
 type Selection struct {
 	Prefix  []byte `json:"prefix,omitempty"`
-	Start   []byte `json:"start,omitempty"` // no lower key, also with Reverse
-	End     []byte `json:"end,omitempty"`   // only lower keys, also with Reverse
+	Start   []byte `json:"start,omitempty"` // inclusive lower bound, even with Reverse
+	End     []byte `json:"end,omitempty"`   // exclusive upper bound, even with Reverse
 	Reverse bool   `json:"reverse,omitempty"`
-	// Keys that have Delimiter after Prefix are found as their CommonPrefix, once.
+	// Delimiter groups keys: all keys that contain it after Prefix and have the same CommonPrefix
+	// are reported once, as that common prefix.
 	Delimiter []byte `json:"delimiter,omitempty"`
-	// After is the last key or common prefix that an earlier scan has found. This one continues it.
+	// After is the last key or common prefix that an earlier scan returned. The scan continues
+	// after it.
 	After []byte `json:"after,omitempty"`
 }
 
@@ -37,7 +39,7 @@ func (s *Selection) Range() KeyRange {
 	switch common := s.CommonPrefix(s.After); {
 	case len(s.After) == 0:
 		return keys
-	case s.Reverse: // no key is less than its common prefix
+	case s.Reverse: // this also skips the keys under a common prefix, because none sorts before that prefix
 		return keys.below(s.After)
 	case common == nil:
 		return keys.from(append(slices.Clip(s.After), 0))

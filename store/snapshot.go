@@ -23,8 +23,9 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 //	  header, slots...: the first state of the new shard
 //	end         once: SHA-256 of all bytes before this frame
 //
-// A frame of rows ends with the row that makes its payload frameBytes or longer. Fields are encoded
-// as in entries. So each state has exactly one encoding (S4), and the reader refuses all others.
+// A frame of rows ends with the first row that brings its payload to frameBytes or more. Fields are
+// encoded as in entries. So each state has exactly one encoding (S4), and the reader refuses all
+// others.
 const (
 	snapshotMagic   = "kvorum snapshot\n"
 	snapshotVersion = 6

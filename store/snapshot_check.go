@@ -5,8 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// CheckSnapshot verifies a snapshot as Restore does, with the rows of only one slot in memory. It
-// returns the index of its last entry, and its identity, which is nil before the first init.
+// CheckSnapshot verifies a snapshot as Restore does, but keeps the rows of only one slot in memory
+// at a time. It returns the index of the snapshot's last entry and its identity, which is nil if
+// the shard was not yet initialised.
 func CheckSnapshot(r io.Reader) (index uint64, id *Identity, err error) {
 	b := &builder{frames: newFrameReader(r), state: new(state), progress: new(atomic.Uint64), dropRows: true}
 	if err := b.build(); err != nil {

@@ -23,14 +23,14 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	}
 	own, theirs := m.state.identity, b.state.identity
 	if own != nil && theirs != nil && *own != *theirs {
-		return fmt.Errorf("restore: %w: it is of %+v, this state machine is %+v", ErrSnapshot, *theirs, *own)
+		return fmt.Errorf("restore: %w: it belongs to %+v, but this state machine is %+v", ErrSnapshot, *theirs, *own)
 	}
 	if b.state.index < m.state.index {
 		return nil
 	}
 	b.state.replaced = m.state.replaced + m.state.dataBytes + splitSnapshotBytes(m.state.splitSnapshots)
 	m.state = b.state
-	m.changes = changeLog{limit: m.changes.limit} // the changes in between are not known
+	m.changes = changeLog{limit: m.changes.limit} // the changes between the old state and the snapshot are unknown
 	m.restores++
 	for s := range SlotCount {
 		m.touch(Slot(s))
@@ -46,8 +46,8 @@ type builder struct {
 	progress *atomic.Uint64 // size of everything read so far, bytes
 	before   uint64         // size of what was read before this state, bytes
 	total    sum            // digest of the slots and split snapshots so far
-	lastKey  uint64         // of the last idempotency row
-	dropRows bool           // of each slot, once it is verified
+	lastKey  uint64         // key of the previous idempotency row, to check their order
+	dropRows bool           // discard the rows of each slot once they are verified
 	header   struct {       // what the header says
 		totals
 		digest                sum
@@ -204,8 +204,8 @@ func (b *builder) slot(last int) (Slot, error) {
 	return number, nil
 }
 
-// fill reads frames of one kind with want rows altogether. It refuses frames that end at another
-// row than those of the writer (S4).
+// fill reads frames of one kind until it has read want rows in total. It refuses frames that do not
+// end exactly where the writer would have ended them, because a state has only one encoding (S4).
 func (b *builder) fill(kind byte, want uint64, read func(*cursor) bool) error {
 	for want > 0 {
 		c, err := b.frames.frame(kind)
@@ -237,7 +237,7 @@ func (b *builder) row(c *cursor, number Slot, s *slotContent) bool {
 	if created < 1 || created > revision || revision > s.revision {
 		return false
 	}
-	r := newRow(key, value, revision, created, modified, expires) // S2
+	r := newRow(key, value, revision, created, modified, expires) // copies key and value out of the frame's buffer (S2)
 	*s.rows.locate(key) = r
 	b.state.add(s, r)
 	return true
@@ -255,7 +255,7 @@ func (b *builder) transactionRow(c *cursor, kind byte, tree *rowTree) row {
 	if c.err != nil || revision+created+expires > 0 || since > b.state.time || last != nil && bytes.Compare(key, last.key()) <= 0 {
 		return nil
 	}
-	return newRowOf(kind, key, value, 0, 0, since, 0) // S2
+	return newRowOf(kind, key, value, 0, 0, since, 0) // copies key and value out of the frame's buffer (S2)
 }
 
 func (b *builder) lock(c *cursor, number Slot, s *slotContent) bool {

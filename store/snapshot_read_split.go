@@ -7,8 +7,8 @@ func (b *builder) size() uint64 {
 	return b.before + b.state.dataBytes + b.state.idempotencyRows*IdempotencyRowBytes
 }
 
-// child reads the next split snapshot. It must be one that CommandSplit can have made of
-// this state.
+// child reads the next split snapshot, and verifies that CommandSplit could have produced it from
+// this shard.
 func (b *builder) child() error {
 	c, err := b.frames.frame(frameSplitSnapshot)
 	if err != nil {
@@ -30,7 +30,7 @@ func (b *builder) child() error {
 	}
 	p := newSplitSnapshot(index, term, first.state)
 	if p.Places != b.state.ownership.HandedTo(p.NewShard) {
-		return fmt.Errorf("%w: the split snapshot of shard %d has the wrong places", ErrSnapshot, p.NewShard)
+		return fmt.Errorf("%w: the split snapshot of shard %d has the wrong buckets", ErrSnapshot, p.NewShard)
 	}
 	b.before += p.Bytes()
 	b.total = b.total.plus(p.digest())
@@ -38,7 +38,8 @@ func (b *builder) child() error {
 	return nil
 }
 
-// fits checks the header of a split snapshot.
+// fits reports whether the header of a split snapshot is consistent with the parent shard that b
+// has read.
 func (b *builder) fits(child *builder) bool {
 	st := child.state
 	if st.identity == nil || child.header.splitSnapshots > 0 || st.ownership.places == "" {

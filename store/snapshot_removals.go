@@ -1,6 +1,6 @@
 package store
 
-// removals writes the end of a slot's frame.
+// removals writes a slot's removals, which are the last part of its frame.
 func (f *frameWriter) removals(r *removals) {
 	f.numbers(uint64(r.since))
 	for _, removed := range r.ranges {
@@ -9,7 +9,8 @@ func (f *frameWriter) removals(r *removals) {
 	}
 }
 
-// readRemovals reads the end of the frame of a slot that has this revision.
+// readRemovals reads the removals at the end of a slot's frame. revision is the slot's revision,
+// which no removal may exceed.
 func readRemovals(c *cursor, revision Revision) removals {
 	r := removals{since: Revision(c.uvarint())}
 	for c.err == nil && len(c.b) > 0 && len(r.ranges) < maxRemovedRanges {

@@ -8,9 +8,9 @@ import (
 	"io"
 )
 
-// WriteSnapshot writes the view to w. Equal states give the same bytes, also after a
-// restore. It needs memory for one frame (64 KiB and one row). It returns only errors of w. Any
-// goroutine may call it.
+// WriteSnapshot writes the view to w. Equal states produce the same bytes, even if one of them was
+// restored from a snapshot. It needs memory for one frame (64 KiB plus one row). It fails only if w
+// does. Any goroutine may call it.
 func (v *View) WriteSnapshot(w io.Writer) error {
 	f := &frameWriter{w: w, sha: sha256.New()}
 	f.write([]byte(snapshotMagic))

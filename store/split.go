@@ -7,51 +7,53 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// A shard hands some of its places to a new shard by one entry in its log:
-//   - CommandPlanSplit at shard 0 gives out the number of the new shard and the epoch of the split.
-//   - CommandSplit at the parent takes the places away from it and makes the SplitSnapshot, the
-//     first state of the new shard. No two shards ever own a place.
-//   - CommandAdvanceSplit at shard 0 changes the slot table.
+// A shard, called the parent, hands some of its buckets over to a new shard with a single entry in
+// its own log. The steps of a split are:
+//   - CommandPlanSplit at shard 0 allocates the number of the new shard and the epoch of the split.
+//   - CommandSplit at the parent removes the buckets from the parent and creates the SplitSnapshot,
+//     which is the initial state of the new shard. So two shards never own the same bucket.
+//   - CommandAdvanceSplit at shard 0 updates the slot table.
 //   - CommandReleaseSplit at the parent drops the split snapshot when the new shard no longer needs
 //     it.
 
-// Split is the handing over of places from a shard to a new one. The split commands use these
-// fields:
+// Split describes the handover of buckets from a shard to a new shard. Each split command uses some
+// of the fields:
 //
-//	CommandPlanSplit Parent, Places
-//	CommandPlanAutomaticSplit the same, and the Epoch of the table on which it was decided
-//	CommandSplit NewShard, Places, Epoch
-//	CommandAdvanceSplit  NewShard, State
-//	CommandReleaseSplit   NewShard
+//	CommandPlanSplit           Parent, Places
+//	CommandPlanAutomaticSplit  Parent, Places, and the Epoch of the table on which the decision was based
+//	CommandSplit               NewShard, Places, Epoch
+//	CommandAdvanceSplit        NewShard, State
+//	CommandReleaseSplit        NewShard
 type Split struct {
 	Parent, NewShard wire.Shard
 	Places           PlaceSet
-	Epoch            Epoch // since which the new shard owns the places
+	Epoch            Epoch // the epoch from which the new shard owns the buckets
 	State            SplitState
 }
 
-// SplitState says how far a split is, in the slot table. The numbers are part of the format.
+// SplitState is the progress of a split, as recorded in the slot table. The numbers are part of the
+// format.
 type SplitState uint8
 
 const (
-	SplitPlanned    SplitState = 1 // the new shard has a number; the places are the parent's in the table
-	SplitHandedOver SplitState = 2 // the places are the new shard's in the table
+	SplitPlanned    SplitState = 1 // the new shard has a number, but the table still assigns the buckets to the parent
+	SplitHandedOver SplitState = 2 // the table assigns the buckets to the new shard
 	SplitDone       SplitState = 3 // nothing is left to do; the table no longer lists the split
 )
 
-// maySplit reports whether the places can be handed over.
+// maySplit reports whether this shard can execute the split s.
 func (st *state) maySplit(s *Split) bool {
 	isNew := uint32(s.NewShard) >= st.identity.ShardCount && s.NewShard < MaxShards && s.NewShard != st.identity.Shard
 	return isNew && st.ownership.since < s.Epoch && mayLeave(s.Places, st.ownership.places)
 }
 
-// mayLeave reports whether these are some of the places of a shard, but not all.
+// mayLeave reports whether leaving is a non-empty proper subset of owned.
 func mayLeave(leaving, owned PlaceSet) bool {
 	return leaving != "" && leaving != owned && leaving.Without(owned) == ""
 }
 
-// split executes CommandSplit. Its time does not depend on the number of rows, unless it divides
-// a slot without PrepareSplit.
+// split executes CommandSplit. Its running time does not depend on the number of rows, unless it
+// has to divide a slot that PrepareSplit has not prepared.
 func (m *StateMachine) split(s *Split) Code {
 	if done := m.state.ownership.HandedTo(s.NewShard); done != "" {
 		if done == s.Places {

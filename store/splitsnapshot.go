@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// SplitSnapshot is the content of places that a shard handed to a new one: the first state of the
-// new shard. The parent keeps it until CommandReleaseSplit. It never changes, and all its fields
-// are read only.
+// SplitSnapshot holds the content of the buckets that a shard has handed over to a new shard. It is
+// the initial state of the new shard. The parent keeps it until CommandReleaseSplit. It never
+// changes, and all its fields are read only.
 type SplitSnapshot struct {
 	NewShard    wire.Shard
 	Places      PlaceSet
@@ -20,7 +20,7 @@ type SplitSnapshot struct {
 	usage *idempotencyUsage
 }
 
-// Epoch returns the epoch since which the new shard owns the places.
+// Epoch returns the epoch from which the new shard owns the buckets.
 func (p *SplitSnapshot) Epoch() Epoch { return p.view.epoch }
 
 // Bytes returns the size of the split snapshot as View.Bytes counts it. It shares this memory with
@@ -41,12 +41,14 @@ func newSplitSnapshot(index, term uint64, st *state) *SplitSnapshot {
 	return &SplitSnapshot{NewShard: st.identity.Shard, Places: places, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
 }
 
-// cut takes the places of a split out of the state machine.
+// cut removes the buckets of a split from the state machine, and returns their content as a split
+// snapshot.
 func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 	identity := *m.state.identity
 	identity.Shard = s.NewShard
-	// The terms of the new shard begin anew, so no stopwatch has been read yet. The elapsed time
-	// goes on, as the idempotency rows refer to it.
+	// The new shard is a new Raft group whose terms start over, so it has no stopwatch reading yet.
+	// Its elapsed time continues from the parent's, because expiries and idempotency rows refer to
+	// that time.
 	first := &state{
 		position: position{index: 1, term: 1, time: m.state.time}, revisions: m.state.forChild(m.state.identity.Shard),
 		identity: &identity, epoch: s.Epoch, configuration: Configuration{Index: 1, Voters: m.state.configuration.Voters}, inherited: m.state.inherited + m.state.index,
@@ -67,7 +69,8 @@ func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 	return child
 }
 
-// moveSlot hands all that the shard has of a slot to a new one. It copies only the roots of trees.
+// moveSlot moves everything that the shard has in a slot to the state of a new shard. It copies
+// only the roots of the trees.
 func (m *StateMachine) moveSlot(slot Slot, to *state) {
 	from := m.touch(slot)
 	m.state.totals, to.totals = m.state.totals.minus(from.totals()), to.totals.plus(from.totals())
@@ -86,16 +89,16 @@ func (m *StateMachine) divideSlot(slot Slot, leaving PlaceSet, to *state) {
 	to.usage.copy(slot, &m.state.usage)
 }
 
-// NewFromSplitSnapshot returns a state machine of the new shard as of index 1 and term 1: the log
-// of the new shard begins at index 2. It has all rows, revisions and idempotency rows of the split
-// snapshot, and its elapsed time goes on from that of the parent. It takes a time that does not
+// NewFromSplitSnapshot returns a state machine for the new shard at index 1 and term 1, so the new
+// shard's log begins at index 2. The state machine has all rows, revisions and idempotency rows of
+// the split snapshot, and its elapsed time continues from the parent's. The running time does not
 // depend on the number of rows. Any goroutine may call it, and any number of state machines can be
 // made from one split snapshot.
 func NewFromSplitSnapshot(p *SplitSnapshot) *StateMachine {
 	m, v := New(), p.view
 	m.state = &state{
 		position: v.position, totals: v.totals, revisions: v.revisions, identity: v.identity, epoch: v.epoch, ownership: v.ownership, hiddenUpTo: v.hiddenUpTo,
-		inherited: v.inherited, configuration: v.configuration, usage: p.usage.clone(), // nextExpiry 0: look at once
+		inherited: v.inherited, configuration: v.configuration, usage: p.usage.clone(), // nextExpiry stays 0, so the first entry checks for expired rows
 	}
 	for s := range p.Places.Slots {
 		*m.touch(s) = v.slot(s).fork()
@@ -114,9 +117,10 @@ func (s *slotContent) fork() slotContent {
 	return forked
 }
 
-// digest covers the rows and what identifies the split snapshot, so that an empty one
-// counts, too. It leaves out the members: tools that replay a log compare digests, and may not have
-// the entries of Raft.
+// digest returns the digest of the split snapshot. Besides the rows it covers the fields that
+// identify the split, so that a split snapshot without rows also changes the shard's digest. It
+// omits Members, because tools that replay a log compare digests and may not have Raft's
+// configuration entries.
 func (p *SplitSnapshot) digest() sum {
 	b := []byte{hashSplitSnapshot}
 	for _, n := range []uint64{uint64(p.NewShard), p.Index, p.Term, uint64(p.view.epoch), p.view.time} {

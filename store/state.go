@@ -1,10 +1,10 @@
 package store
 
-// position is a position in the log, with the time there.
+// position is a position in the log, together with the state machine's time at that position.
 type position struct {
 	index, term uint64
 	time        uint64  // elapsed time, ms; see advance
-	stopwatch   Reading // the last one that was counted
+	stopwatch   Reading // the latest reading that was added to time
 }
 
 // totals are sums over the slots.
@@ -25,12 +25,13 @@ func (t totals) minus(o totals) totals {
 
 // Configuration has the members of a shard's Raft group. It is read only.
 type Configuration struct {
-	Index    uint64 // of the log entry that made it so
+	Index    uint64 // index of the log entry that set this configuration
 	Voters   []string
-	Learners []string // they get the log, but do not vote
+	Learners []string // members that receive the log but do not vote
 }
 
-// state is everything that follows from the log. Restore builds a new one and replaces the old.
+// state is everything that is determined by the log. Restore builds a new state and replaces the
+// old one.
 type state struct {
 	position
 	totals
@@ -38,16 +39,19 @@ type state struct {
 	identity  *Identity // nil before the first init; never changes afterwards
 	epoch     Epoch
 	ownership *Ownership
-	// hiddenUpTo is the time of the last entry if that has hidden rows, else 0; see deadline.go
+	// hiddenUpTo is the wall-clock time of the last entry if that entry left due rows hidden
+	// instead of removing them, and 0 otherwise. See deadline.go.
 	hiddenUpTo uint64
-	// nextDeadline is not later than the first deadline of an unlocked row, hidden or not
+	// nextDeadline is a lower bound for the deadlines of all unlocked rows, including hidden rows.
 	nextDeadline uint64
-	// nextExpiry is not later than the first expiry of a row; see StateMachine.expire
+	// nextExpiry is a lower bound for the time at which the next time to live ends. See
+	// StateMachine.expire.
 	nextExpiry uint64
 	replaced   uint64 // bytes of all rows replaced or deleted so far, see View.KeptBy; not in snapshots
-	// inherited is the highest index in idempotency rows that came with a split, 0 if none did.
-	// They refer to the log of the parent. New rows count on from there, so that one can tell them
-	// apart.
+	// inherited is an offset for the log indexes stored in idempotency rows; it is 0 unless a split
+	// created this shard. Rows that came from the parent hold indexes of the parent's log, none
+	// higher than inherited. New rows store their log index plus inherited, so that the two kinds
+	// can be told apart.
 	inherited      uint64
 	configuration  Configuration
 	splitSnapshots []*SplitSnapshot // ascending by NewShard; immutable

@@ -14,7 +14,7 @@ type StateMachine struct {
 	restoring atomic.Uint64             // see Restoring
 	prepared  atomic.Pointer[divisions] // see PrepareSplit
 
-	// Memory that the applying goroutine uses again for each entry.
+	// Scratch memory that the applying goroutine reuses for each entry.
 	hasher   *hasher
 	commands []Command
 	touched  [SlotCount]bool
@@ -55,10 +55,11 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 	return results, err
 }
 
-// Step is Apply without a view; its changes are visible after the next Publish. Entries that were
-// committed together can share one view, which saves copies of the tree nodes that they all change.
+// Step is like Apply, but does not publish a view; its changes become visible at the next Publish.
+// Entries that were committed together can then share one view, which avoids copying the same tree
+// nodes once per entry.
 func (m *StateMachine) Step(index, term uint64, entry []byte) ([]Result, error) {
-	if index <= m.state.index { // S5
+	if index <= m.state.index { // never apply an entry twice (S5)
 		return nil, nil
 	}
 	e, err := decodeEntry(entry, m.commands[:0])
@@ -81,15 +82,15 @@ func (m *StateMachine) Step(index, term uint64, entry []byte) ([]Result, error) 
 // Advance sets the applied index after an entry without commands. It ignores an index at or below
 // the applied one. It is visible after the next Publish.
 func (m *StateMachine) Advance(index, term uint64) {
-	if index > m.state.index { // S5
+	if index > m.state.index { // the applied index never goes back (S5)
 		m.state.index, m.state.term = index, term
 	}
 }
 
-// Configure does the same for an entry that changes Raft's configuration, and remembers it. A
-// shard that splits hands the voters to the new shard.
+// Configure is like Advance, for an entry that changes the Raft configuration. It records the new
+// members, because a shard that splits passes its voters on to the new shard.
 func (m *StateMachine) Configure(index, term uint64, voters, learners []string) {
-	if index > m.state.index { // S5
+	if index > m.state.index { // the applied index never goes back (S5)
 		m.state.index, m.state.term = index, term
 		m.state.configuration = Configuration{Index: index, Voters: slices.Clone(voters), Learners: slices.Clone(learners)}
 	}

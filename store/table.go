@@ -6,20 +6,22 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Table is the slot table: the places of each shard, and the addresses of the shards' replicas.
-// Only shard 0 has it; other shards use copies that can be out of date. It is read only: each
-// change makes a new table.
+// Table is the slot table: the buckets of each shard, and the addresses of each shard's replicas.
+// It also holds the cluster's nodes, tokens and settings. Only shard 0 stores it; everyone else
+// uses copies that can be out of date. It is read only: each change makes a new table.
 type Table struct {
-	Epoch   Epoch  // the newest of a split that the table shows, from 1
-	Version uint64 // counts all changes, also of members, from 1
-	// Places are by shard, for each number that was given out; a planned shard has none. Read only.
+	Epoch   Epoch  // starts at 1; the highest epoch of any split that was handed over in this table
+	Version uint64 // starts at 1 and counts every change, including changes of members
+	// Places holds the buckets of each shard, indexed by shard number. A shard whose split is only
+	// planned has no buckets yet. Read only.
 	Places []PlaceSet
-	Shards map[wire.Shard][]Member // shards that have registered; read only
-	// ReadReplicas are those that have caught up, of shards that have any. Read only.
+	Shards map[wire.Shard][]Member // the members of each shard that has registered; read only
+	// ReadReplicas lists, by shard, the read replicas that have caught up. Shards without any have
+	// no entry. Read only.
 	ReadReplicas map[wire.Shard][]Member
 	Splits       []Split // unfinished ones, ascending by NewShard; read only
 	Nodes        []Node  // ascending by name; read only
-	// Removed are the disks of nodes that were removed: they never come back. Read only.
+	// Removed lists the disk IDs of removed nodes, which may never register again. Read only.
 	Removed  []string
 	Tokens   []Token // ascending by name; read only
 	Settings Settings
@@ -42,8 +44,8 @@ func (k CommandKind) changesTable() bool {
 	return k.ChangesNode()
 }
 
-// apply returns the table after a command, and completes r. The cluster began with shardCount
-// shards.
+// apply returns the table that results from c, and fills in r. shardCount is the number of shards
+// with which the cluster was created.
 func (t *Table) apply(c *Command, shardCount uint32, r *Result) *Table {
 	switch c.Kind {
 	case CommandRegisterShard:
@@ -112,7 +114,8 @@ func (t *Table) registerReadReplicas(shard wire.Shard, members []Member) (*Table
 	return &changed, OK
 }
 
-// addReadReplicas is for a table that is being made.
+// addReadReplicas sets the read replicas of a shard. It modifies t, so it may be used only on a
+// table that is still being built.
 func (t *Table) addReadReplicas(shard wire.Shard, members []Member) {
 	if len(members) == 0 {
 		return

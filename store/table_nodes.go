@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Node is a node of the cluster, as shard 0 knows it. A node registers itself, and again when its
-// addresses change.
+// Node is a node of the cluster, as recorded in shard 0. A node registers itself, and registers
+// again when its addresses change.
 type Node struct {
 	Name string
 	// Disk is the random id of its data directory. A node that comes back with another disk has
@@ -15,7 +15,7 @@ type Node struct {
 	Disk                    string
 	PeerAddress, APIAddress string // host:port
 	Zone                    string // nodes of one zone may fail together
-	Draining                bool   // it shall have no replicas; a registration does not set it
+	Draining                bool   // its replicas are to be moved away; registering does not set this
 	NonVoting               bool   // it has only read replicas; this never changes for a disk
 }
 
@@ -26,7 +26,7 @@ func (k CommandKind) ChangesNode() bool {
 	return k == CommandRegisterNode || k == CommandDrainNode || k == CommandCancelDrain || k == CommandRemoveNode
 }
 
-// keeps reports whether all these nodes are in the table, and none is drained.
+// keeps reports whether all of the named nodes are in the table and none of them is draining.
 func (t *Table) keeps(names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool {
 		at, known := slices.BinarySearchFunc(t.Nodes, name, Node.compare)
@@ -34,7 +34,8 @@ func (t *Table) keeps(names []string) bool {
 	})
 }
 
-// changeNode executes the commands for nodes. What changes nothing is OK, too.
+// changeNode executes the commands that register, drain or remove a node. A command that changes
+// nothing also returns OK.
 func (t *Table) changeNode(c *Command) (*Table, Code) {
 	if !t.keeps(c.Staying) {
 		return t, PreconditionFailed
@@ -62,7 +63,7 @@ func (t *Table) withNode(c *Command) *Table {
 	case c.Kind == CommandRegisterNode:
 		node.Draining = false
 		next.Nodes = slices.Insert(next.Nodes, at, node)
-	case !known || t.Nodes[at].Disk != node.Disk: // another node has taken its place
+	case !known || t.Nodes[at].Disk != node.Disk: // the node is gone, or a node with another disk has taken over its name
 	case c.Kind == CommandDrainNode, c.Kind == CommandCancelDrain:
 		next.Nodes[at].Draining = node.Draining
 	case c.Kind == CommandRemoveNode:

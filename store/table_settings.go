@@ -5,12 +5,13 @@ import "encoding/binary"
 // DefaultReplicas is how many voters a shard has unless the settings say otherwise.
 const DefaultReplicas = 3
 
-// Settings are those of the whole cluster that can change while it runs. A new one needs a field
-// here and in SettingsChange, and a line in each function of this file.
+// Settings are the cluster-wide settings that can be changed at run time. To add a setting, add a
+// field here and in SettingsChange, and handle it in each function of this file that lists the
+// fields.
 type Settings struct {
 	Replicas   uint32 // voters of each shard, if there are enough nodes
-	LeaderZone string // leaders shall be in this zone; "": in any
-	AutoSplit  bool   // the cluster splits shards by itself
+	LeaderZone string // the preferred zone for leaders, or "" for no preference
+	AutoSplit  bool   // whether the cluster splits shards automatically
 }
 
 // DefaultSettings are those of a new slot table.
@@ -42,8 +43,9 @@ func setIfGiven[T any](setting, value *T) {
 	}
 }
 
-// changeSettings executes CommandChangeSettings and CommandInitSettings. A leader that has not
-// applied its log yet proposes the latter again, which must not undo a later change.
+// changeSettings executes CommandChangeSettings and CommandInitSettings. A leader that has not yet
+// applied its whole log may propose CommandInitSettings again. That must not undo a later change,
+// so the command is ignored once the table has changed.
 func (t *Table) changeSettings(c *Command) *Table {
 	next := *t
 	next.Settings = t.Settings.with(c.Settings)

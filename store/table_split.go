@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// mayPlan reports whether a shard can hand over these places. It must keep one, and may take part
-// in one unfinished split only.
+// mayPlan reports whether parent may hand over the given buckets. It must keep at least one bucket,
+// and must not be involved in another unfinished split.
 func (t *Table) mayPlan(parent wire.Shard, places PlaceSet) bool {
 	busy := slices.ContainsFunc(t.Splits, func(s Split) bool { return s.Parent == parent || s.NewShard == parent })
 	return !busy && parent < t.next() && t.next() < MaxShards && mayLeave(places, t.Places[parent])
@@ -31,8 +31,9 @@ func (t *Table) planSplit(s *Split) (*Table, Result) {
 	return &changed, Result{Code: OK, Shard: planned.NewShard, Epoch: planned.Epoch}
 }
 
-// planAutomaticSplit executes CommandPlanAutomaticSplit. The command may be late, so it is refused
-// if automatic splits were turned off since, or if another split has begun.
+// planAutomaticSplit executes CommandPlanAutomaticSplit. The command may have been delayed, so it
+// is refused if automatic splits have been turned off or another split has begun since the decision
+// was made.
 func (t *Table) planAutomaticSplit(s *Split) (*Table, Result) {
 	if !t.Settings.AutoSplit || len(t.Splits) > 0 || s.Epoch != t.Epoch {
 		return t, Result{Code: SplitRefused}
@@ -40,8 +41,8 @@ func (t *Table) planAutomaticSplit(s *Split) (*Table, Result) {
 	return t.planSplit(s)
 }
 
-// advanceSplit executes CommandAdvanceSplit. A state that the split has reached already changes
-// nothing; none can be left out.
+// advanceSplit executes CommandAdvanceSplit. Advancing to a state that the split has already
+// reached changes nothing. Skipping a state is refused.
 func (t *Table) advanceSplit(s *Split, shardCount uint32) (*Table, Code) {
 	at := slices.IndexFunc(t.Splits, func(u Split) bool { return u.NewShard == s.NewShard })
 	switch {
@@ -60,8 +61,9 @@ func (t *Table) advanceSplit(s *Split, shardCount uint32) (*Table, Code) {
 	return &changed, OK
 }
 
-// handedOver returns a copy of the table in which the places of a split are the new shard's. The
-// new shard begins with the members of its parent, unless it has registered already.
+// handedOver returns a copy of the table in which the buckets of t.Splits[at] belong to the new
+// shard. The new shard starts with the members of its parent, unless it has already registered its
+// own.
 func (t *Table) handedOver(at int) *Table {
 	split := t.Splits[at]
 	changed := *t

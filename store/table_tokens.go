@@ -6,22 +6,23 @@ import (
 	"slices"
 )
 
-// Limits of Table.Tokens: every node of the cluster has all of them in memory.
+// Table.Tokens is limited, because every node of the cluster keeps all tokens in memory.
 const (
 	MaxTokens           = 1000
-	MaxTokenPermissions = 4096 // bytes of all prefixes of one token, with 8 for each
+	MaxTokenPermissions = 4096 // total bytes of one token's prefixes, counting 8 extra bytes per prefix
 )
 
-// Token lets its holder use the API. Shard 0 has all of them.
+// Token describes an API token and its permissions. All tokens are stored in shard 0.
 type Token struct {
-	ID   string // random, and a part of the token
+	ID   string // random; also contained in the token's text
 	Name string // unique; chosen by whoever created the token
 	Hash string // SHA-256 of the token, 32 bytes
-	// Read and Write are prefixes of keys that the holder may read, or read and write.
+	// Read lists the key prefixes that the holder may read, and Write those that the holder may
+	// both read and write.
 	Read, Write []string
 	Admin       bool // the holder may do everything
 	// Created is when the token was created, in seconds since 1970, by the clock of the node that
-	// was asked.
+	// received the request.
 	Created uint64
 }
 
@@ -36,7 +37,7 @@ func (t *Token) fits() bool {
 	return size <= MaxTokenPermissions
 }
 
-// changeToken creates or revokes a token. It is OK to do the same again.
+// changeToken creates or revokes a token. Repeating a command changes nothing and returns OK.
 func (t *Table) changeToken(c *Command) (*Table, Code) {
 	token := c.Token
 	next := *t

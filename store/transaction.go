@@ -28,7 +28,7 @@ const (
 	Undecided   Decision = 0
 	ExecuteThen Decision = 1
 	ExecuteElse Decision = 2
-	Abort       Decision = 3 // nothing was and will be done
+	Abort       Decision = 3 // no operation was or will be executed
 )
 
 // ComparisonKind says what a comparison requires. The numbers are part of the format.
@@ -39,8 +39,8 @@ const (
 	IsPresent  ComparisonKind = 2
 	HasValue   ComparisonKind = 3 // Comparison.Value
 	AtRevision ComparisonKind = 4 // Comparison.Revision
-	// These two compare with Comparison.Number. An absent row counts as 0. Neither holds for a row
-	// that has no decimal number of 64 bits.
+	// IsGreater and IsLess compare the row's value with Comparison.Number. An absent row counts as
+	// 0. Both are false if the value is not a decimal int64.
 	IsGreater ComparisonKind = 5
 	IsLess    ComparisonKind = 6
 )
@@ -70,13 +70,15 @@ type Transaction struct {
 	ID       TransactionID
 	Decision Decision
 	Compare  []Comparison
-	// Then is executed if all comparisons hold, else Else. The operations are puts, deletes,
-	// increments, new expiries and CommandGet, without conditions; each key at most once in a list.
+	// Then is executed if all comparisons hold, and Else otherwise. The operations are CommandPut,
+	// CommandDelete, CommandIncrement, CommandSetExpiry and CommandGet, without conditions. A key
+	// may appear at most once in each list.
 	Then, Else []Command
-	Keys       [][]byte // primary: all keys of the transaction
-	// Deadline is a View.CommitDeadline of this shard from before the transaction's first lock.
+	Keys       [][]byte // all keys of the transaction; for CommandFinish, only those in this shard
+	// Deadline is this shard's View.CommitDeadline, obtained before the transaction took its first
+	// lock in any shard.
 	Deadline      uint64
-	ReadElsewhere uint32 // bytes of values that it reads in other shards, at most
+	ReadElsewhere uint32 // upper bound for the bytes of values that the transaction reads in other shards
 	// FirstDeadlineElsewhere is the earliest TransactionResult.FirstDeadline of the other shards,
 	// or 0 if they have none. A commit is refused from that time on.
 	FirstDeadlineElsewhere uint64
@@ -84,12 +86,13 @@ type Transaction struct {
 
 // TransactionResult is what a transaction command found and did.
 type TransactionResult struct {
-	Holds    bool     // all comparisons hold, as far as they are in this shard
-	Decision Decision // the one that counts
-	// Then and Else are the results of the operations, in their order: in the list that was
-	// executed, and after CommandPrepare what both would give, without revisions.
+	Holds    bool     // whether all comparisons on this shard's keys hold
+	Decision Decision // the decision that is in effect
+	// Then and Else hold the results of the operations, in order. After an execution, only the
+	// executed list is filled in. After CommandPrepare, both hold the results that they would have
+	// if executed, without revisions.
 	Then, Else []OperationResult
-	Finished   []OperationResult // by CommandFinish: of the keys that it was asked for
+	Finished   []OperationResult // after CommandFinish: one result for each key in Transaction.Keys
 	// FirstDeadline is the earliest deadline of the rows that CommandPrepare or Inspect has
 	// found, in ms since 1970, or 0 if none of them has a deadline.
 	FirstDeadline uint64

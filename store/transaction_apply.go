@@ -1,6 +1,7 @@
 package store
 
-// transact executes CommandTransact or CommandCommit, whose keys are this shard's and not locked.
+// transact executes CommandTransact or CommandCommit. The caller has checked that this shard owns
+// all keys and that none is locked.
 func (m *StateMachine) transact(c *Command, r *Result) {
 	list, results := m.state.evaluate(c, r)
 	for i := range list {
@@ -17,8 +18,8 @@ func (m *StateMachine) operate(c *Command, o *OperationResult) {
 	m.execute(c, &o.Result)
 }
 
-// prepare executes CommandPrepare: it locks the keys, and finds out what the operations would give.
-// It can be repeated.
+// prepare executes CommandPrepare: it locks the keys, and computes the results that the operations
+// would have. Repeating the command is harmless.
 func (m *StateMachine) prepare(c *Command) Result {
 	t, r := c.Transaction, Result{Epoch: m.state.epoch}
 	primary := SlotOf(c.Key)
@@ -41,7 +42,7 @@ func (m *StateMachine) prepare(c *Command) Result {
 	t.keys(func(key []byte) {
 		slot := SlotOf(key)
 		if m.state.slots[slot].isLocked(key) {
-			return // by this transaction
+			return // already locked by this transaction; mayLock has ruled out other transactions
 		}
 		l := lockValue{id: t.ID, primary: c.Key, then: writeOf(t.Then, key), els: writeOf(t.Else, key)}
 		if string(key) == string(c.Key) {
@@ -62,8 +63,10 @@ func writeOf(list []Command, key []byte) *Command {
 	return nil
 }
 
-// decideOnce executes CommandDecide. Only the first decision of a transaction counts, and only
-// while its primary key is locked. Without that lock nothing more of it can be executed.
+// decideOnce executes CommandDecide. Only the first decision for a transaction counts, and it is
+// accepted only while the transaction holds the lock on its primary key. If there is neither that
+// lock nor a decision, decideOnce stores a tombstone, so that a delayed command cannot execute the
+// transaction later.
 func (m *StateMachine) decideOnce(c *Command, r Result) Result {
 	t, s := c.Transaction, &m.state.slots[r.Slot]
 	if decided := s.decisions.get(t.ID[:]); decided != nil {
@@ -88,7 +91,7 @@ func (m *StateMachine) decideOnce(c *Command, r Result) Result {
 		return r
 	}
 	r = m.executeOnce(c, r)
-	if r.Replayed || !r.Code.Applied() { // it was executed before, or may not be
+	if r.Replayed || !r.Code.Applied() { // an earlier attempt was executed, or the idempotency check refused this attempt
 		m.decide(r.Slot, t.ID, Abort, l.keys)
 	}
 	return r
@@ -104,7 +107,8 @@ func (d Decision) code() Code {
 	return Aborted
 }
 
-// finish executes CommandFinish. Keys that were finished before are left out.
+// finish executes CommandFinish. It skips keys that the transaction no longer has locked, so
+// repeating the command is harmless.
 func (m *StateMachine) finish(t *Transaction) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch, Transaction: &TransactionResult{Decision: t.Decision}}
 	for _, key := range t.Keys {
@@ -143,13 +147,14 @@ func (m *StateMachine) forgetDecision(c *Command, r Result) Result {
 	return r
 }
 
-// CommitDeadline returns the time of the state machine from which on CommandCommit is refused, for
-// a transaction that takes its first lock after this view. If others abort that transaction, they
-// do so after this view, and the state machine remembers it at least until the deadline.
+// CommitDeadline returns the state machine time from which CommandCommit is refused for a
+// transaction that takes its first lock after this view. Another node can abort that transaction
+// only after this view, so the tombstone of the abort is kept at least until the deadline. A
+// delayed CommandCommit therefore either finds the tombstone or is past its deadline.
 func (v *View) CommitDeadline() uint64 { return v.time + tombstoneLifetime }
 
-// commit executes CommandCommit. Unless it executes the transaction now, it takes no lock and
-// stores no decision and no idempotency row. Then CommandPrepare may follow.
+// commit executes CommandCommit. If it does not execute the transaction, it stores nothing: no
+// lock, no decision and no idempotency row. The coordinator can then fall back to CommandPrepare.
 func (m *StateMachine) commit(c *Command, r Result) Result {
 	t := c.Transaction
 	if m.state.slots[r.Slot].decisions.get(t.ID[:]) != nil || m.state.time >= t.Deadline {
@@ -172,7 +177,7 @@ func (m *StateMachine) commit(c *Command, r Result) Result {
 	} else {
 		r = m.executeOnce(c, r)
 	}
-	if r.Transaction != nil { // it was executed now
+	if r.Transaction != nil { // executed by this command, rather than replayed or refused
 		m.decide(r.Slot, t.ID, r.Transaction.Decision, t.Keys)
 	}
 	return r

@@ -2,8 +2,8 @@ package store
 
 // This file finds out what a transaction would do. Nothing here changes the state.
 
-// mayLock reports whether this shard owns all keys of a transaction, and no other one holds them.
-// Otherwise r says why not.
+// mayLock reports whether this shard owns all keys of a transaction and no other transaction has
+// locked any of them. If not, it stores the reason in r.
 func (st *state) mayLock(c *Command, r *Result) bool {
 	may := true
 	c.Transaction.keys(func(key []byte) {
@@ -19,7 +19,8 @@ func (st *state) mayLock(c *Command, r *Result) bool {
 	return may
 }
 
-// owns reports whether a lock is that of the command. Only CommandPrepare takes locks.
+// owns reports whether a lock with the given transaction ID belongs to the command. That is
+// possible only for CommandPrepare, because no other command takes locks.
 func (c *Command) owns(lock TransactionID) bool {
 	return c.Kind == CommandPrepare && lock == c.Transaction.ID
 }
@@ -82,7 +83,7 @@ func (t *Transaction) UsedKeys() (keys [][]byte) {
 	return keys
 }
 
-// expected returns what an operation would give now, without executing it.
+// expected returns the result that an operation would have now, without executing it.
 func expected(find rowFinder, c *Command) OperationResult {
 	o := OperationResult{Result: Result{Code: OK, Slot: SlotOf(c.Key)}}
 	present := find(c.Key)
@@ -132,8 +133,9 @@ func allHold(find rowFinder, t *Transaction) bool {
 	return true
 }
 
-// evaluate compares, and finds out what the operations would give. It completes r, and returns the
-// operations to execute with their results in r; none if r is a refusal.
+// evaluate evaluates the comparisons, computes the results that the chosen operations would have,
+// and fills in r. It returns the operations to execute and the slice in r that holds their results.
+// Both are nil if the transaction is refused.
 func (st *state) evaluate(c *Command, r *Result) ([]Command, []OperationResult) {
 	t := c.Transaction
 	holdsElsewhere := c.Kind == CommandTransact || t.Decision == ExecuteThen

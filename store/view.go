@@ -1,7 +1,7 @@
 package store
 
-// View is the state machine as it was after one entry. It is immutable (S1), so any number of
-// goroutines can read it, for any time.
+// View is the state of the state machine after one entry. It is immutable (S1), so any number of
+// goroutines can read it for as long as they like.
 type View struct {
 	position
 	totals
@@ -22,7 +22,8 @@ type View struct {
 	groups         [groupCount]*slotGroup
 }
 
-// The 256 slots are in 16 groups of 16, so that a view after a small entry copies few pointers.
+// The 256 slots are arranged in 16 groups of 16, so that publishing a view after a small entry
+// copies only a few pointers.
 const (
 	groupSize  = 16
 	groupCount = SlotCount / groupSize
@@ -77,8 +78,8 @@ func (v *View) Index() uint64 { return v.index }
 // Term returns the Raft term of the last applied entry.
 func (v *View) Term() uint64 { return v.term }
 
-// Elapsed returns the time of the state machine, in ms. It grows while a leader writes. Only
-// differences between two values have a meaning.
+// Elapsed returns the state machine's time, in ms. It advances only when entries are applied. Only
+// differences between two values are meaningful.
 func (v *View) Elapsed() uint64 { return v.time }
 
 // Epoch returns the newest epoch of the slot table that this state machine knows; 0 before the
@@ -91,8 +92,9 @@ func (v *View) Keys() uint64 { return v.keys }
 // Bytes returns DataBytes plus IdempotencyBytes.
 func (v *View) Bytes() uint64 { return v.dataBytes + v.IdempotencyBytes() }
 
-// KeptBy returns how much memory an older view keeps in use at most, in bytes, in addition to this
-// one: the rows that were replaced or deleted since.
+// KeptBy returns an upper bound for the extra memory, in bytes, that holding the view older keeps
+// alive in addition to v. That memory consists of the rows that were replaced or deleted between
+// the two views.
 func (v *View) KeptBy(older *View) uint64 {
 	return min(v.replaced-older.replaced, older.dataBytes+older.SplitSnapshotBytes())
 }
@@ -107,8 +109,8 @@ func (v *View) IdempotencyBytes() uint64 { return v.idempotencyRows * Idempotenc
 // SplitSnapshotBytes returns the size of all split snapshots, see SplitSnapshot.Bytes.
 func (v *View) SplitSnapshotBytes() uint64 { return splitSnapshotBytes(v.splitSnapshots) }
 
-// SplitSnapshots returns what this shard keeps for shards that were split off, ascending by their
-// numbers. The list is read only.
+// SplitSnapshots returns the initial states that this shard still keeps for shards that were split
+// off from it, sorted by shard number. The list is read only.
 func (v *View) SplitSnapshots() []*SplitSnapshot { return v.splitSnapshots }
 
 // Configuration returns the members of the shard's Raft group as of Index.
@@ -127,8 +129,8 @@ func (v *View) SlotSize(s Slot) (keys, bytes uint64) {
 	return uint64(v.slot(s).rows.Len()), v.slot(s).dataBytes
 }
 
-// BucketSizes returns the size of the rows in each bucket of a slot, as in DataBytes; nil if it has
-// no rows. It reads all of them.
+// BucketSizes returns the size of the rows in each bucket of a slot, counted as in DataBytes, or
+// nil if the slot has no rows. It reads every row of the slot.
 func (v *View) BucketSizes(s Slot) (sizes []uint64) {
 	if rows := &v.slot(s).rows; rows.Len() > 0 {
 		sizes = make([]uint64, BucketCount)
@@ -150,9 +152,9 @@ func (v *View) Get(key []byte) (Row, bool) {
 	return r.public(), true
 }
 
-// IdempotencyRows returns the result of the request with an idempotency key, for each slot that
-// knows the key, in order of the slots. An empty result does not prove that nothing happened: old
-// rows are removed.
+// IdempotencyRows returns the stored results for an idempotency key, one for each slot that knows
+// the idempotency key, in slot order. An empty result does not prove that the request was not
+// executed, because old rows are removed.
 func (v *View) IdempotencyRows(idempotencyKey string) []IdempotencyRow {
 	var found []IdempotencyRow
 	key := idempotencyHash(idempotencyKey)

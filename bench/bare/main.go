@@ -1,5 +1,6 @@
-// Command bare answers gets from a map, with kvorum's HTTP libraries: the most that kvorum could
-// reach. bench starts it, with an address as its argument.
+// Command bare is a minimal server that answers gets from a map, using the same HTTP libraries as
+// kvorum. Its speed is an upper bound for what kvorum could reach. bench starts it with a listen
+// address as its only argument.
 package main
 
 import (
@@ -25,7 +26,7 @@ type mapServer struct {
 }
 
 func main() {
-	node.TuneCollector(context.Background()) // or the comparison would be unfair
+	node.TuneCollector(context.Background()) // tune the garbage collector as kvorum does, to keep the comparison fair
 	s := &mapServer{values: map[string][]byte{}}
 	router := mux.NewRouter()
 	router.HandleFunc("/v1/kv/{key}", s.get).Methods(http.MethodGet)
@@ -66,8 +67,8 @@ func (s *mapServer) fill(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", count))
 }
 
-// resetIgnoringListener lets net/http never wait for a client to disconnect. kvorum waits only
-// during the first request of a connection, so it does a little more work.
+// resetIgnoringListener returns connections on which net/http skips the background read with which
+// it detects a disconnect during a request.
 type resetIgnoringListener struct{ net.Listener }
 
 func (l resetIgnoringListener) Accept() (net.Conn, error) {
@@ -77,7 +78,8 @@ func (l resetIgnoringListener) Accept() (net.Conn, error) {
 
 type resetIgnoringConn struct{ net.Conn }
 
-// Read returns at once if net/http waits for a disconnect: only then does it ask for one byte.
+// Read returns at once if net/http is only watching for a disconnect. That is the only case in
+// which net/http reads a single byte.
 func (c resetIgnoringConn) Read(p []byte) (int, error) {
 	if len(p) == 1 {
 		return 0, nil

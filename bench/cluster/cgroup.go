@@ -6,12 +6,13 @@ import (
 	"path/filepath"
 )
 
-// cpuPeriod is the time, in µs, within which a node gets its share. With the kernel's default of
-// 100 ms it would stand still for too long.
+// cpuPeriod is the period of a node's CPU quota, in microseconds. With the kernel's default of 100
+// ms, a node that has used up its quota would be stopped for too long.
 const cpuPeriod = 20_000
 
-// LimitCPU gives each running node the CPU time of the layout, by a cgroup of its own. It needs
-// root. Call it when the keys are loaded, which takes long with the limit.
+// LimitCPU limits each running node to Layout.CPUPercent of a core, with a separate cgroup for each
+// node. It needs root. Call it after the keys are loaded, because loading would be slow under the
+// limit.
 func (c *Cluster) LimitCPU() error {
 	if c.layout.CPUPercent == 0 {
 		return nil

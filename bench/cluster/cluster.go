@@ -24,7 +24,7 @@ const (
 	pollInterval = 25 * time.Millisecond
 )
 
-// Layout says what the nodes of a cluster have.
+// Layout describes the size of a cluster, and the network delay and CPU limit of its nodes.
 type Layout struct {
 	Nodes, Voters int
 	RoundTrip     time.Duration // added between the nodes
@@ -34,12 +34,13 @@ type Layout struct {
 // Cluster is the processes of one system.
 type Cluster struct {
 	Nodes []*Node
-	// Direct opens the cheapest clients; Library the system's own Go client, if it has one.
+	// Direct opens the clients with the lowest overhead. Library opens clients that use the
+	// system's own Go client library, if it has one.
 	Direct, Library driver.Open
 
 	layout               Layout
 	directory, logPrefix string
-	access               driver.Target    // without addresses
+	access               driver.Target    // TLS settings and token; Addresses is not set
 	admins               []*client.Client // of kvorum, one for each node
 	proxies              []net.Listener   // between the nodes
 	peers                []string         // addresses at which the nodes reach each other
@@ -47,13 +48,14 @@ type Cluster struct {
 	cgroups              []string         // their directories
 	ports                process.PortBlock
 	portsErr             error // of freeAddresses
-	// ready fails until clients can use each node.
+	// ready returns an error until clients can use every node.
 	ready func(context.Context) error
 	// leaders returns the Addresses of a driver.Target.
 	leaders func(context.Context) ([]string, error)
 }
 
-// System describes the nodes of a new cluster, and how to reach them.
+// System prepares a new Cluster for one kind of server. It adds the nodes without starting them,
+// and sets how clients reach them.
 type System func(context.Context, *Cluster) error
 
 // Start runs a system with its data in a new directory under work, and waits until it is ready. The
@@ -125,7 +127,8 @@ func (c *Cluster) Close() {
 
 func (c *Cluster) processes() []*Node { return slices.Concat(c.Nodes, c.balancer) }
 
-// CheckAlive fails if a node has ended by itself. Two nodes would be faster than three.
+// CheckAlive returns an error if a node has exited unexpectedly. That would distort the results,
+// because two nodes are faster than three.
 func (c *Cluster) CheckAlive() (err error) {
 	for _, n := range c.processes() {
 		if n.Running() {
@@ -145,8 +148,8 @@ func (c *Cluster) CPU() (sum time.Duration) {
 	return sum
 }
 
-// AwaitCalm returns when the nodes have finished the snapshots and collections that a load has
-// caused, or after three minutes.
+// AwaitCalm waits until the nodes use little CPU time, which means that they have finished the
+// snapshots and garbage collections caused by earlier load. It waits at most three minutes.
 func (c *Cluster) AwaitCalm(ctx context.Context) error {
 	const period, calm = 400 * time.Millisecond, 60 * time.Millisecond
 	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); {
@@ -198,7 +201,8 @@ func (c *Cluster) await(ctx context.Context, condition func(context.Context) err
 func (c *Cluster) healthCheck(path string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, n := range c.Nodes {
-			// A request that came before the election may wait for longer than the election takes.
+			// Use a short timeout and ask again, because a request that arrived before an election
+			// may keep waiting after the election is over.
 			asking, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 			_, err := c.fetch(asking, http.MethodGet, c.access.URL(n.Address)+path, "")
 			if cancel(); err != nil {

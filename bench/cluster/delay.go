@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// placePeers returns where the nodes listen for each other, and sets where they reach each other.
-// With a round trip, these are proxies that delay each byte by half of it.
+// placePeers returns the addresses on which the nodes listen for their peers, and sets c.peers to
+// the addresses that the peers dial. If the layout has a RoundTrip, c.peers are proxies that delay
+// the traffic in each direction by half of it.
 func (c *Cluster) placePeers() (listen []string, err error) {
 	listen = c.freeAddresses(c.layout.Nodes)
 	if c.layout.RoundTrip == 0 {
@@ -25,7 +26,8 @@ func (c *Cluster) placePeers() (listen []string, err error) {
 	return listen, nil
 }
 
-// forward returns when proxy is closed. Its connections end with the nodes.
+// forward accepts connections on proxy and relays each to address with the given delay. It returns
+// when proxy is closed. The relayed connections end when the nodes exit.
 func forward(proxy net.Listener, address string, delay time.Duration) {
 	for {
 		caller, err := proxy.Accept()
@@ -53,7 +55,7 @@ func copyDelayed(to, from net.Conn, delay time.Duration) {
 		defer to.Close()
 		for c := range queue {
 			time.Sleep(time.Until(c.due))
-			_, _ = to.Write(c.data) // the other direction fails too, and closes from
+			_, _ = to.Write(c.data) // if this fails, the goroutine for the other direction fails too, and closes the connection from
 		}
 	}()
 	for buffer := make([]byte, 64<<10); ; {

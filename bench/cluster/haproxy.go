@@ -8,9 +8,10 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
-// ThroughHAProxy returns a target for HAProxy with the repository's configuration, in front of
-// kvorum. The first call starts it and its router, and waits up to 2 minutes until it knows the
-// leaders. Their CPU time has no limit.
+// ThroughHAProxy returns a target that sends requests through HAProxy, which runs in front of
+// kvorum with the repository's configuration. The first call starts HAProxy and its router, and
+// waits up to 2 minutes until HAProxy knows the leaders. The CPU time of these two processes is not
+// limited.
 func (c *Cluster) ThroughHAProxy(ctx context.Context) (driver.Target, error) {
 	if c.balancer != nil {
 		return c.AnyOf(c.balancer[0]), nil

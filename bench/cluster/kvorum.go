@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Kvorum is the nodes of one cluster. flags are added to those of serve.
+// Kvorum returns the System for a kvorum cluster. flags are passed to kvorum serve.
 func Kvorum(program string, flags []string) System {
 	return func(_ context.Context, c *Cluster) error {
 		listen, err := c.placePeers()
@@ -63,8 +63,9 @@ func (c *Cluster) KeepShards(ctx context.Context) error {
 	return err
 }
 
-// kvorumLeaders returns the leader of each slot, once each shard has its voters and no node has more
-// than its share of leaders or replicas. Until then the cluster would still change by itself.
+// kvorumLeaders returns the address of the leader of each slot. It returns an error until each
+// shard has all its voters, and leaders and replicas are spread evenly over the nodes, because
+// until then the cluster is still rebalancing.
 func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error) {
 	status, err := c.admins[0].ClusterStatus(ctx)
 	if err != nil {
@@ -113,8 +114,8 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	return nil
 }
 
-// AwaitCatchUp returns when all replicas of kvorum's shard 0 have applied what was committed at the
-// previous look, some 25 ms before. It waits up to 2 minutes.
+// AwaitCatchUp waits until all replicas of kvorum's shard 0 have applied everything that was
+// committed at the previous poll, about 25 ms earlier. It waits up to 2 minutes.
 func (c *Cluster) AwaitCatchUp(ctx context.Context) error {
 	if err := c.await(ctx, c.ready); err != nil {
 		return err
@@ -142,8 +143,8 @@ func (c *Cluster) AwaitCatchUp(ctx context.Context) error {
 	})
 }
 
-// Profile saves profiles of each node of kvorum: of the CPU while during runs, and of the
-// heap after it. The names of the files begin with prefix.
+// Profile saves two profiles of each kvorum node: a CPU profile taken while the function during
+// runs, and a heap profile taken afterwards. The file names begin with prefix.
 func (c *Cluster) Profile(ctx context.Context, prefix string, during func() error) error {
 	leaders, err := c.Leaders(ctx)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // Node is one server process.
 type Node struct {
 	Address  string // for clients
-	profiler string // address of what testdata/profiler.go adds to kvorum
+	profiler string // address of the profiling server that testdata/profiler.go adds to kvorum
 	*process.Process
 }
 
@@ -32,8 +32,8 @@ func (n *Node) Start(ctx context.Context) error {
 // Kill sends SIGKILL and waits for the end of the process, if there is one.
 func (n *Node) Kill() { _ = n.Close() } // CheckAlive reports a process that has ended by itself
 
-// ResidentBytes returns the memory of the running process, and the part of it that is pages of
-// mapped files. The kernel takes these back when it needs memory.
+// ResidentBytes returns the resident memory of the running process, and the part of it that
+// consists of mapped files. The kernel can reclaim that part when it needs memory.
 func (n *Node) ResidentBytes() (all, files int, err error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid()))
 	if err != nil {
@@ -52,9 +52,10 @@ func (n *Node) OpenFiles() (int, error) {
 // CPU returns the CPU time of the running process.
 func (n *Node) CPU() time.Duration { return ProcessCPU(n.Pid()) }
 
-// ProcessCPU returns the CPU time of a process, in the kernel too; 0 if it has ended.
+// ProcessCPU returns the user and system CPU time of a process, or 0 if the process has exited.
 func ProcessCPU(pid int) time.Duration {
-	// The clock of clock_getcpuclockid(3). /proc counts in steps of 10 ms, too coarse for a round.
+	// Read the process's CPU clock, with the id that clock_getcpuclockid(3) would return. /proc
+	// counts in steps of 10 ms, which is too coarse for a short round.
 	var t unix.Timespec
 	_ = unix.ClockGettime(int32(^pid<<3|2), &t)
 	return time.Duration(t.Nano())

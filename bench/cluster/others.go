@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/bench/driver"
 )
 
-// Etcd is members with default settings, except for a larger quota. Its direct clients share
-// this many connections.
+// Etcd returns the System for an etcd cluster with default settings, except for a larger storage
+// quota. Its direct clients share the given number of connections.
 func Etcd(program string, connections int) System {
 	return func(_ context.Context, c *Cluster) error {
 		listen, err := c.placePeers()
@@ -62,7 +62,8 @@ func (c *Cluster) etcdLeader(ctx context.Context) ([]string, error) {
 	return nil, errors.New("etcd has no leader")
 }
 
-// Redis is one process without a disk. Only its memory is compared.
+// Redis returns the System for a single Redis process without persistence. Only its memory use is
+// compared.
 func Redis(program string) System {
 	return func(_ context.Context, c *Cluster) error {
 		address := c.freeAddresses(1)[0]
@@ -74,7 +75,8 @@ func Redis(program string) System {
 	}
 }
 
-// BareHTTP is one process of the program bare: gorilla/mux on a map.
+// BareHTTP returns the System for a single process of the program bare, which serves a map through
+// gorilla/mux.
 func BareHTTP(program string) System {
 	return func(_ context.Context, c *Cluster) error {
 		address := c.freeAddresses(1)[0]
@@ -84,7 +86,8 @@ func BareHTTP(program string) System {
 	}
 }
 
-// servesAt is for a single process that is ready once it listens.
+// servesAt configures the cluster for a single server that is ready as soon as it accepts
+// connections.
 func (c *Cluster) servesAt(open driver.Open, address string) {
 	c.Direct = open
 	c.leaders = func(context.Context) ([]string, error) { return []string{address}, nil }

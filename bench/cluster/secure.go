@@ -53,7 +53,7 @@ func SecureKvorum(program string, flags []string) System {
 
 func (c *Cluster) createToken(ctx context.Context) error {
 	prefix := string(load.AppendKey(nil, 0)[:1])
-	// A new name each time, as an attempt that failed may have created its token.
+	// Use a new name for each attempt, because a failed attempt may still have created its token.
 	created, err := c.admins[0].CreateToken(ctx, strings.ToLower(rand.Text()), wire.Permissions{Write: []string{prefix}})
 	c.access.Token = created.Secret
 	return err

@@ -17,12 +17,14 @@ import (
 	"github.com/kvorum/kvorum/bench/load"
 )
 
-// A window of a fixed size saves the pings with which gRPC would adapt it.
+// grpcWindowBytes is the flow-control window. A fixed size avoids the pings with which gRPC would
+// adapt the window.
 const grpcWindowBytes = 16 << 20
 
-// GRPC calls etcd's gRPC service without clientv3's retries and without deadlines, which cost both
-// ends time. The clients share this many connections to the first address; for a Random target, so
-// many to each address.
+// GRPC returns an Open for clients that call etcd's gRPC service directly, without clientv3's
+// retries and without deadlines, which cost CPU time on both ends. The clients share the given
+// number of connections to the first address. For a Random target, they share that number of
+// connections to each address.
 func GRPC(connections int) Open {
 	return func(target Target, clients int) (*Pool, error) {
 		pool, addresses := &Pool{}, target.Addresses[:1]
@@ -92,7 +94,8 @@ func etcdError(err error) error {
 	return err
 }
 
-// EtcdLibrary lets all clients share one clientv3 with its default settings. It takes no batches.
+// EtcdLibrary lets all clients share one clientv3 with its default settings. It does not support
+// batches.
 func EtcdLibrary(target Target, clients int) (*Pool, error) {
 	shared, err := clientv3.New(clientv3.Config{Endpoints: target.Addresses[:1], Logger: zap.NewNop()})
 	if err != nil {

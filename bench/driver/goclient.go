@@ -16,7 +16,7 @@ func NewKvorumClient(target Target) (*client.Client, error) {
 	return client.New(client.Config{Endpoints: []string{target.URL(target.Addresses[0])}, TLS: target.TLS, Token: target.Token})
 }
 
-// KvorumLibrary lets all clients share one Go client of kvorum. It takes no batches.
+// KvorumLibrary lets all clients share one Go client of kvorum. It does not support batches.
 func KvorumLibrary(target Target, clients int) (*Pool, error) {
 	shared, err := NewKvorumClient(target)
 	if err != nil {

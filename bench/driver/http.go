@@ -131,7 +131,8 @@ func (r *httpReply) read(from *bufio.Reader) error {
 	return r.readHeaders(from) // the trailer
 }
 
-// readHeaders knows names only as Go's servers and HAProxy spell them.
+// readHeaders reads the header lines of a reply. It recognizes header names only in the two
+// spellings that Go servers and HAProxy use.
 func (r *httpReply) readHeaders(from *bufio.Reader) error {
 	for {
 		line, err := from.ReadSlice('\n')

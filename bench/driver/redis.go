@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/bench/load"
 )
 
-// Redis sends puts as MSET, and no gets.
+// Redis opens clients that send puts as MSET. They do not support gets.
 func Redis(target Target, clients int) (*Pool, error) {
 	return socketPool(target, clients, func(s *sockets) load.Client { return redisClient{s} }), nil
 }

@@ -15,12 +15,13 @@ import (
 
 // Target says where requests go.
 type Target struct {
-	// Addresses are chosen by the last byte of a request's first key, modulo their number.
+	// Addresses are the servers. A request goes to the address whose index is the last byte of the
+	// request's first key, modulo len(Addresses).
 	Addresses []string
 	Random    bool        // choose at random instead
 	TLS       *tls.Config // nil: none
 	Token     string
-	GetQuery  string // follows the key in a get by HTTP, with its question mark
+	GetQuery  string // query string for HTTP gets, including the question mark
 }
 
 // URL returns an address with its scheme.
@@ -59,7 +60,7 @@ func socketPool(target Target, clients int, newClient func(*sockets) load.Client
 	pool := &Pool{}
 	for i := range clients {
 		s := &sockets{target: target, open: map[string]*socket{}}
-		if target.Random { // a connection to each node would need three times as many files
+		if target.Random { // give each client one node; a connection to every node would need three times as many open files
 			s.target.Addresses = []string{target.Addresses[i%len(target.Addresses)]}
 		}
 		pool.Clients, pool.closers = append(pool.Clients, newClient(s)), append(pool.closers, s)
@@ -89,7 +90,7 @@ func (s *sockets) exchange(ctx context.Context, key []byte, read func(*bufio.Rea
 		}
 		s.open[address] = c
 	}
-	_ = c.SetDeadline(time.Now().Add(load.Timeout)) // fails only if Write does
+	_ = c.SetDeadline(time.Now().Add(load.Timeout)) // if this fails, Write fails too
 	if _, err = c.Write(s.request); err == nil {
 		err = read(c.reader)
 	}
@@ -100,7 +101,8 @@ func (s *sockets) exchange(ctx context.Context, key []byte, read func(*bufio.Rea
 }
 
 func (s *sockets) dial(ctx context.Context, address string) (*socket, error) {
-	// Many source addresses, as a node shares its connections out among them.
+	// Use many source addresses, because a node divides its connection limit among client
+	// addresses.
 	source := &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(2+rand.IntN(250)))}
 	dialer := net.Dialer{LocalAddr: source, Timeout: load.Timeout, KeepAlive: -1}
 	c, err := dialer.DialContext(ctx, "tcp", address)

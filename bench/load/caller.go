@@ -35,10 +35,11 @@ type Client interface {
 	Get(ctx context.Context, key []byte) ([]byte, error)
 }
 
-// Operation is what a request does: the number of its puts, or Get.
+// Operation is what a request does. It is either Get, or the number of puts in the request.
 type Operation int
 
-// The operations of all scenarios. 128 is the most that etcd takes in a transaction by default.
+// These are the operations that the scenarios use. Batch is 128 because that is the most operations
+// that etcd accepts in a transaction by default.
 const (
 	Get   Operation = 0
 	Put   Operation = 1
@@ -61,7 +62,8 @@ func (c *caller) call(ctx context.Context) error {
 	if len(c.pairs) == 0 {
 		return c.get(ctx, number)
 	}
-	// Equal steps, as etcd refuses a transaction that has a key twice.
+	// Space the keys evenly so that they are distinct, because etcd refuses a transaction that
+	// writes a key twice.
 	step := c.data.Keys / len(c.pairs)
 	for i := range c.pairs {
 		c.data.set(&c.pairs[i], (number+i*step)%c.data.Keys, c.stamp)
@@ -80,7 +82,8 @@ func (c *caller) get(ctx context.Context, number int) error {
 	return c.data.check(number, c.key, value)
 }
 
-// readBack finds a system that acknowledges puts and drops them.
+// readBack checks the caller's last acknowledged put, to detect a system that acknowledges puts but
+// drops them.
 func (c *caller) readBack(ctx context.Context) error {
 	if !c.stored {
 		return nil
@@ -93,8 +96,8 @@ func (c *caller) readBack(ctx context.Context) error {
 	return err
 }
 
-// Fill stores all keys in batches, and returns how long the slowest took. It ends at the first
-// error.
+// Fill stores all keys in batches, and returns the duration of the slowest batch. It stops at the
+// first error.
 func Fill(ctx context.Context, clients []Client, data *Data) (time.Duration, error) {
 	const size = int(Batch)
 	slowest := make([]time.Duration, len(clients))

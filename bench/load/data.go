@@ -10,8 +10,9 @@ const (
 	// KeyBytes is the length of each key.
 	KeyBytes   = 16
 	stampBytes = 8
-	// Keys end in one of these, as kvorum finds the shard by the last byte. Neither they nor values
-	// need escapes in a URL or in JSON.
+	// Keys end in one of these letters, which spreads them over the shards, because kvorum chooses
+	// the shard by the last byte. Values are filled with the same letters. None of them needs
+	// escaping in a URL or in JSON.
 	letters = "ABCDEFGHIJKLMNOPQRSTUVWXabcdefghijklmnopqrstuvwx"
 	// Values are cut from this many random letters, so that compression gains little.
 	fillerBytes = 1 << 20
@@ -63,7 +64,7 @@ func (d *Data) fillerOf(number int) []byte {
 	return d.filler[number*7919%fillerBytes:][:d.valueBytes-KeyBytes-stampBytes]
 }
 
-// set overwrites p, and uses its memory again.
+// set fills p with the key that has this number and its value. It reuses the memory of p.
 func (d *Data) set(p *Pair, number, stamp int) {
 	p.Value = appendDigits(AppendKey(p.Value[:0], number), stamp, stampBytes)
 	p.Value = append(p.Value, d.fillerOf(number)...)

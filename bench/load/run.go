@@ -1,5 +1,5 @@
-// Package load is the generator: clients that each send a request, check the reply, and send the
-// next one. It is the same for all systems.
+// Package load is the load generator. Each of its clients sends a request, checks the reply, and
+// then sends the next request. The same generator is used for all systems.
 package load
 
 import (
@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// Timeout is how long a client waits for a reply at least.
+	// Timeout is the minimum time that a client waits for a reply before it gives up.
 	Timeout = 20 * time.Second
-	// A refused client waits as long as RetryAfter asks it to, and at least this.
+	// A refused client waits as long as RetryAfter asks, but at least pauseAfterRefusal.
 	pauseAfterRefusal = time.Second
 	pauseAfterError   = 100 * time.Millisecond
 	readBackCallers   = 16
@@ -31,12 +31,14 @@ type Plan struct {
 	Data      *Data // with at least as many keys as a request has puts
 	// Choose returns the number of the next key of a client. nil: any key, at random.
 	Choose func(client int) int
-	// Connects says that the clients have no connections yet. Then the warm-up begins when each has
-	// ended its first request, or after Timeout: thousands take seconds to connect.
+	// Connects says that the clients have no connections yet. The warm-up then begins only when
+	// every client has finished its first request, or after Timeout, because thousands of clients
+	// take seconds to connect.
 	Connects bool
 	WarmUp   time.Duration
-	// Pause is the longest random time between a reply and the client's next request. Without it,
-	// clients that get their replies together also send together, and never wait for each other.
+	// Pause is the upper limit of a random pause between a reply and the client's next request.
+	// Without a pause, clients run in lockstep: those that get their replies together also send
+	// together. The run then never measures a request that has to wait for an earlier one.
 	Pause time.Duration
 	// Window is called after the warm-up. The run is measured until it returns.
 	Window func() error
@@ -46,9 +48,10 @@ type Plan struct {
 type Result struct {
 	Elapsed    time.Duration // of the window
 	Connecting time.Duration // until the warm-up began, see Plan.Connects
-	Operations int           // with a correct reply within the window; each put of a batch is one
-	// Latencies of correct replies and of refusals, sorted. Requests that were open at the end of
-	// the window are included: otherwise a stall would hide itself.
+	Operations int           // operations with a correct reply within the window; each put of a batch counts
+	// Latencies and Refusals are the sorted durations of successful and of refused requests. They
+	// include requests that were still in flight at the end of the window, because otherwise a
+	// stall at the end would not show.
 	Latencies, Refusals []time.Duration
 	Errors              map[string]int // by kind, also those outside the window
 }
@@ -131,7 +134,8 @@ func (r *run) awaitFirstRequests(callers int) {
 }
 
 func (r *run) repeat(ctx context.Context, c *caller, pause time.Duration) {
-	// Each caller has its own context: a shared one would be a shared mutex.
+	// Give each caller its own context, because all callers would contend for the mutex of a shared
+	// context.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var own Result
@@ -187,8 +191,9 @@ func (r *run) count(err error) {
 	r.result.Errors[parts[len(parts)-1]]++
 }
 
-// Quantile returns the least duration that this share (above 0, at most 1) of a sorted list does
-// not exceed, and 0 for an empty list.
+// Quantile returns a quantile of a sorted list: the smallest duration such that at least the
+// fraction share of the list does not exceed it. share must be above 0 and at most 1. For an empty
+// list, Quantile returns 0.
 func Quantile(sorted []time.Duration, share float64) time.Duration {
 	if len(sorted) == 0 {
 		return 0

@@ -9,7 +9,7 @@ import (
 // row is a line of the table of goals.
 type row struct {
 	title, scenario string
-	variant         string // what follows the system in the names of the sides that are shown
+	variant         string // selects the sides of the row: their names are a system followed by this suffix
 	metric          Metric
 	against         reference
 	goal            goal
@@ -21,7 +21,7 @@ type reference struct{ side, title string }
 type goal struct {
 	bound    float64 // 0: the row has no goal
 	atMost   bool
-	absolute bool // bounds kvorum's value, not the ratio
+	absolute bool // the bound applies to kvorum's value itself, not to its ratio to the reference
 }
 
 func atLeast(ratio float64) goal { return goal{bound: ratio} }
@@ -33,7 +33,7 @@ var (
 	bareHTTP = reference{"bare", "bare server"}
 )
 
-// defaults is the variant of kvorum that has no flag for its shards.
+// defaults is the variant in which kvorum runs with its default number of shards.
 const defaults = "-default"
 
 func (r *Results) defaultRows() []row {
@@ -149,7 +149,8 @@ func (r *Results) sizeRows() []row {
 	}
 }
 
-// peakSide finds the number of clients with which kvorum was fastest, short of overload.
+// peakSide returns the side with the highest rate among the sides of the scenario overload that
+// have fewer clients.
 func (r *Results) peakSide() (side string) {
 	peak := 0.0
 	for _, s := range r.Series {
@@ -174,7 +175,9 @@ func keyRows() (rows []row) {
 
 func (r *Results) column(w row, system string) Series { return r.find(w.scenario, system+w.variant) }
 
-// etcdColumn is the side of etcd that has the row's load, or else its only one.
+// etcdColumn returns the series for the row's etcd column. This is the row's reference if that is a
+// side of etcd, and otherwise the scenario's side named "etcd". It is empty for a row without a
+// reference.
 func (r *Results) etcdColumn(w row) Series {
 	if w.against.title == etcd.title || w.against == (reference{}) {
 		return r.find(w.scenario, w.against.side)
@@ -182,7 +185,8 @@ func (r *Results) etcdColumn(w row) Series {
 	return r.find(w.scenario, etcd.side)
 }
 
-// spoiled says that requests failed. Only under overload is a refusal a proper answer.
+// spoiled reports whether requests failed. A refusal counts as a failure, except in the scenarios
+// that overload the cluster on purpose.
 func (s Series) spoiled() bool {
 	return len(s.errors()) > 0 || (s.Scenario != "overload" && s.Scenario != "refusals" && sum(s.values(Refused)) > 0)
 }
@@ -199,7 +203,8 @@ func (r *Results) hasFullSize(scenario string) bool {
 	return true
 }
 
-// busyPercent of the host, taken by others, is more than its kernel needs for the disk.
+// If anything other than the servers and the generator used more than busyPercent of the host's CPU
+// time, a result is not judged. The limit is above what the kernel needs for disk I/O.
 const busyPercent = 25
 
 func (r *Results) verdict(w row) string {

@@ -9,7 +9,7 @@ import (
 // Metric names a number that was measured, with its unit.
 type Metric string
 
-// CPU times and Written are for one operation. A megabyte has 2^20 bytes.
+// The metrics. ServerCPU, GeneratorCPU and Written are per operation. A megabyte has 2^20 bytes.
 const (
 	Rate         Metric = "operations_per_s"
 	WriterRate   Metric = "puts_beside_per_s"
@@ -27,15 +27,16 @@ const (
 	Window       Metric = "window_s"
 	Resident     Metric = "resident_mb" // of the largest node
 	Restarted    Metric = "resident_after_restart_mb"
-	// The same two without mapped files.
+	// Anonymous and AnonymousRestarted are Resident and Restarted without memory-mapped files.
 	Anonymous          Metric = "anonymous_mb"
 	AnonymousRestarted Metric = "anonymous_after_restart_mb"
 	Loading            Metric = "loading_s"
 	Stall              Metric = "stall_s" // the slowest request while keys were loaded
 	Ready              Metric = "ready_s"
 	Connection         Metric = "connection_kb"
-	// CPU time in a second without requests: the median and the highest of the nodes that do not
-	// lead shard 0, and that of the one that does.
+	// These metrics are CPU time per second in an idle cluster. IdleNode is the median and
+	// BusiestIdleNode the maximum over the nodes that do not lead shard 0. IdleManager is the value
+	// of the node that leads shard 0.
 	IdleNode        Metric = "idle_node_ms"
 	BusiestIdleNode Metric = "busiest_idle_node_ms"
 	IdleManager     Metric = "idle_leader_of_shard_0_ms"
@@ -103,8 +104,9 @@ func (s Series) errors() map[string]int {
 	return all
 }
 
-// ratio is the median of the ratios of the rounds. What slows the machine for a while then meets
-// both sides of a ratio. It is NaN if a side was not measured.
+// ratio returns the median of the ratios a/b of the individual rounds. Dividing round by round
+// means that a temporary slowdown of the machine affects both sides of a ratio. The result is NaN
+// if a side was not measured.
 func ratio(a, b Series, m Metric) float64 {
 	var ratios []float64
 	for i := range min(len(a.Rounds), len(b.Rounds)) {
@@ -115,7 +117,7 @@ func ratio(a, b Series, m Metric) float64 {
 	return median(ratios)
 }
 
-// median of an empty list is NaN.
+// median returns the median of list, or NaN if list is empty.
 func median(list []float64) float64 {
 	if len(list) == 0 {
 		return math.NaN()

@@ -1,11 +1,12 @@
 // Package election chooses one leader among several processes.
 //
-// The leader has a lock of package client/lock, so the same rules hold: when Lost closes it must
-// stop to act as the leader, and a process that was paused may learn of it too late. So protect
-// each write that only the leader may make: with Leadership.Condition in kvorum, and with
-// Leadership.Token elsewhere.
+// The leader holds a lock of package client/lock, so the rules of that package apply. A process
+// must stop acting as the leader when the channel of Leadership.Lost is closed, but a paused
+// process may notice this too late. So protect each write that only the leader may make: use
+// Leadership.Condition for writes to kvorum, and Leadership.Token for writes to other systems.
 //
-// The key is named like that of a lock: election:main for main, app:election:main for app:main.
+// The key of an election is derived from its name like the key of a lock: the election main has the
+// key election:main, and app:main has app:election:main.
 package election
 
 import (
@@ -27,12 +28,13 @@ func splitKey(name string) (prefix, base string) {
 	return prefix + "election:", base
 }
 
-// Leadership is one time as the leader.
+// Leadership represents one period during which this process is the leader.
 type Leadership struct{ lock *lock.Lock }
 
-// Campaign waits until this process is the leader, or until ctx ends. value tells others who leads,
-// such as an address. ttl is how long after the death of a leader the next one is chosen; 0 means
-// lock.DefaultTTL. Candidates lead in order of arrival. Errors are those of lock.Acquire.
+// Campaign waits until this process is the leader, or until ctx ends. value identifies the leader
+// to other processes, for example by its address. ttl is how long it takes to choose a new leader
+// after the leader has died; 0 means lock.DefaultTTL. Candidates become leader in order of arrival.
+// Campaign returns the same errors as lock.Acquire.
 func Campaign(ctx context.Context, c *client.Client, name, value string, ttl time.Duration) (*Leadership, error) {
 	if value == "" {
 		return nil, fmt.Errorf("election %q: a candidate needs a value that tells who it is", name)
@@ -45,22 +47,25 @@ func Campaign(ctx context.Context, c *client.Client, name, value string, ttl tim
 	return &Leadership{l}, nil
 }
 
-// Token is higher than those of all earlier leaders of this election: see lock.Lock.Token.
+// Token returns a fencing token that is higher than the tokens of all earlier leaders of this
+// election; see lock.Lock.Token.
 func (l *Leadership) Token() uint64 { return l.lock.Token() }
 
-// Condition holds as long as this process leads: see lock.Lock.Condition.
+// Condition returns a comparison for transactions that holds as long as this process is the leader;
+// see lock.Lock.Condition.
 func (l *Leadership) Condition() wire.Comparison { return l.lock.Condition() }
 
-// Lost is closed when another one may soon lead, and by Resign.
+// Lost returns a channel that is closed when another process may soon become the leader. Resign
+// also closes it.
 func (l *Leadership) Lost() <-chan struct{} { return l.lock.Lost() }
 
-// Resign lets another one lead: see lock.Lock.Release.
+// Resign gives up the leadership, so that another candidate can lead; see lock.Lock.Release.
 func (l *Leadership) Resign(ctx context.Context) error { return l.lock.Release(ctx) }
 
-// Observe yields the value of the present leader, "" if there is none, and then that of each later
-// one, with "" between them. After a long loss of the connection it can miss leaders. It ends after
-// an error, such as that of ctx. A leader that this reports may have lost its leadership meanwhile,
-// or may never have learned that it had it.
+// Observe yields the value of the current leader, or "" if there is none. It then yields the value
+// of each later leader, with "" between two leaders. It can miss leaders if the connection is lost
+// for a long time. The iteration ends after an error, such as the end of ctx. A reported leader may
+// have lost its leadership by now, or may never have learned that it was the leader.
 func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		prefix, base := splitKey(name)
@@ -76,7 +81,8 @@ type observer struct {
 	last  string // the id of the leader that was yielded last
 }
 
-// follow yields what changes. It reports whether a new watch must follow.
+// follow yields the changes of leader that one watch reports. It returns true if the watch ended
+// with a gap, so that the caller must start a new watch.
 func (o *observer) follow(events iter.Seq2[client.Event, error]) bool {
 	leader := lock.Holder{}
 	for event, err := range events {
@@ -91,7 +97,8 @@ func (o *observer) follow(events iter.Seq2[client.Event, error]) bool {
 				o.yield("", err)
 				return false
 			}
-			// The end of the last leader may have been in a gap of the watch.
+			// Report the end of the previous leadership if its event was missed during a gap
+			// between two watches.
 			if o.last != "" && o.last != leader.ID && !o.yield("", nil) {
 				return false
 			}
@@ -99,7 +106,7 @@ func (o *observer) follow(events iter.Seq2[client.Event, error]) bool {
 			leader = lock.Holder{}
 		}
 		if o.begun && leader.ID == o.last {
-			continue // a renewal
+			continue // the leader has not changed, as when it renews its lock
 		}
 		o.begun, o.last = true, leader.ID
 		if !o.yield(leader.Value, nil) {

@@ -118,7 +118,7 @@ export class Client {
     checkOptions(options, '{ ttlMs: 5000 }')
     const waiter = new Waiter(this, name.replace(/[^:/]*$/, 'lock:$&'))
     const lock = await waiter.acquire(options)
-    const left = waiter.leave() // it can take longer than the lock lasts
+    const left = waiter.leave() // awaited later, because leaving the queue can outlast the lock's TTL
     let result, wasHeld
     try {
       result = await work(lock)
@@ -131,7 +131,7 @@ export class Client {
   }
 
   /**
-   * A page is read whole, so a retry repeats no key.
+   * Reads one whole page before returning it, so that a retry never yields a key twice.
    * @type {(options: Fields) => Promise<{entries: Fields[], end: Fields}>}
    */
   #page({ signal, ...query }) {
@@ -194,7 +194,8 @@ function ignoreKvorumError(error) {
 }
 
 /**
- * A number or a Date has no fields, so it would otherwise count as no options.
+ * Rejects options that are not a plain object. A number or a Date has no fields, so it would
+ * otherwise be silently treated as empty options.
  * @param {unknown} options @param {string} example
  */
 function checkOptions(options, example) {
@@ -230,12 +231,12 @@ function refuseOptions(unknown) {
 
 // Endpoints, retries and outcomes
 
-// Nodes store these refusals of a single write under its idempotency key.
+// Nodes record these refusals of a single write under its idempotency key, so they cover all attempts.
 const RECORDED = ['precondition-failed', 'not-found', 'not-a-number', 'number-out-of-range']
 const RETRY_STATUSES = [408, 421, 429, 500, 502, 503, 504]
-// Nodes and proxies send these for the form or the token of a request, before executing it.
+// Nodes and proxies reject a malformed or unauthorized request with these, before executing it.
 const INVALID_STATUSES = [400, 401, 403, 405, 413, 414, 422, 431]
-// A browser sends a request again by itself if a kept connection breaks.
+// A browser resends a request automatically if a reused connection breaks.
 const FETCH_MAY_RESEND = !(globalThis.navigator?.userAgent ?? 'Node.js').startsWith('Node.js')
 
 /**
@@ -246,7 +247,7 @@ const FETCH_MAY_RESEND = !(globalThis.navigator?.userAgent ?? 'Node.js').startsW
  * @property {Fields} [headers]
  * @property {BodyInit} [body]
  * @property {boolean} [write]
- * @property {string} [idempotencyKey] The caller's own.
+ * @property {string} [idempotencyKey] Set only if the caller supplied an idempotency key.
  * @property {AbortSignal} [signal]
  */
 
@@ -299,7 +300,7 @@ class Transport {
   }
 
   /**
-   * Lets later calls avoid an endpoint, and returns the next one.
+   * Makes later calls avoid an endpoint, and returns the next endpoint.
    * @param {string} endpoint
    */
   leave(endpoint) {
@@ -319,12 +320,12 @@ class Transport {
   }
 }
 
-/** What the attempts of one call have shown, and what follows from it. */
+/** Tracks the failed attempts of one call, and decides on retries and on the final outcome. */
 class Attempts {
   /** @type {Failure[]} */
   failures = []
   timeouts = 0
-  keyDeadline = Date.now() + KEY_LIFETIME_MS // this clock goes on while the machine is suspended
+  keyDeadline = Date.now() + KEY_LIFETIME_MS // the wall clock keeps running while the machine is suspended
 
   /** @param {ApiRequest} request @param {number} timeoutMs @param {number} endpoints */
   constructor(request, timeoutMs, endpoints) {
@@ -340,7 +341,7 @@ class Attempts {
   }
 
   /**
-   * Waits until the next attempt is due. Returns false if there is none.
+   * Waits until the next attempt is due. Returns false if the call should give up.
    * @param {Failure} failure @param {Exchange} exchange
    */
   async waitForRetry(failure, exchange) {
@@ -352,7 +353,8 @@ class Attempts {
     if (failure.status === 429 || (count >= this.endpoints && !misconfigured)) {
       pause = Math.max(pause, Math.min(failure.retryAfterMs, this.#timeLeft() / 2))
     }
-    // An attempt that is cut off before a node can refuse it makes the outcome unknown.
+    // Retry a write only if the time left lets a node refuse it again. If the deadline interrupted
+    // the attempt, a write that is now known to be not applied would get an unknown outcome.
     const took = performance.now() - exchange.begun
     const needed = this.request.write && this.#isNotApplied() ? took + 100 : 0
     if (pause + needed >= this.#timeLeft()) return false
@@ -461,7 +463,8 @@ class Exchange {
 
   async *#chunks() {
     while (this.#reader) {
-      if (this.#controller.signal.aborted) throw new Error('aborted') // it would seem complete
+      // Without this check, an aborted body would look complete.
+      if (this.#controller.signal.aborted) throw new Error('aborted')
       const { value } = await this.#inTime(this.#reader.read())
       if (!value) break
       yield value
@@ -508,7 +511,8 @@ async function readFailure(reply) {
     return new Failure({ code: 'no-reply', detail, status }, !INVALID_STATUSES.includes(status))
   }
   const problem = { ...JSON.parse(body), status }
-  // For these a node says "unknown" only because it cannot know of earlier attempts.
+  // With these errors, this attempt was not applied. A node reports "unknown" only because it
+  // cannot rule out earlier attempts, which the client tracks on its own.
   const refused =
     ['overloaded', 'transaction-conflict'].includes(problem.code) || [503, 507].includes(status)
   const retryAfterMs = 1000 * Number(headers.get('Retry-After')) || 0
@@ -516,7 +520,8 @@ async function readFailure(reply) {
 }
 
 /**
- * Only Node tells why a request failed.
+ * Returns the failure of an attempt without a complete reply. Only Node reports the cause, so in a
+ * browser the request always counts as possibly sent.
  * @param {Exchange} exchange @param {any} error
  */
 function noReply({ endpoint, timedOut, response }, error) {
@@ -571,7 +576,7 @@ function sleep(ms, signal) {
 
 /** @type {(ms: number) => AbortSignal} */
 function abortAfter(ms) {
-  // @ts-ignore: TypeScript knows it from version 4.9
+  // @ts-ignore: TypeScript knows AbortSignal.timeout only from version 4.9
   return AbortSignal.timeout(Math.ceil(Math.min(ms, KEY_LIFETIME_MS)))
 }
 
@@ -670,11 +675,12 @@ async function* readMessages(reply) {
   }
 }
 
-// Locks, with the keys, values and queue of the Go package client/lock
+// Locks. They use the same keys, values and queue as the Go package client/lock.
 
 const MIN_TTL_MS = 100
 const TICKET_TTL_MS = 5000
-const QUEUE_TIMEOUT_MS = 2000 // a listing needs all shards, but a lock must work with its own
+// Listing the queue needs all shards, but a lock must keep working as long as its own shard works.
+const QUEUE_TIMEOUT_MS = 2000
 const MAX_POLL_INTERVAL_MS = 250
 const CLEANUP_TIMEOUT_MS = 2000 // to delete the key after an acquisition has failed
 
@@ -699,10 +705,11 @@ class Lock {
     try {
       const options = { ifAbsent: true, ttlMs: this.#ttlMs, signal }
       this.token = await this.#client.put(key, value, options)
-      if (this.#timeLeft() < this.#ttlMs / 2) await this.#renew(signal) // the reply took long
+      // If the reply was slow, the lock needs a renewal before it is used.
+      if (this.#timeLeft() < this.#ttlMs / 2) await this.#renew(signal)
     } catch (error) {
       if (error instanceof ConditionFailed) return false
-      await this.release(CLEANUP_TIMEOUT_MS) // the key may be there
+      await this.release(CLEANUP_TIMEOUT_MS) // the key may have been created
       throw error
     }
     if (this.#timeLeft() < this.#ttlMs / 2) return this.release().then(() => false)
@@ -715,13 +722,14 @@ class Lock {
     return this.lost.aborted || this.#timeLeft() <= 0
   }
 
-  /** Returns false if the lock is known to have been lost before. */
+  /** Releases the lock. Returns false if the lock is known to have been lost before. */
   async release(timeoutMs = this.#ttlMs) {
     const wasHeld = !this.isLost()
     this.#lose()
-    const signal = abortAfter(timeoutMs) // after an error the key expires
+    const signal = abortAfter(timeoutMs) // if the deletion fails, the key expires
     const found = await this.#ifHeld({ op: 'delete' }, signal).catch(ignoreKvorumError)
-    // After the deadline the key may have expired during this call.
+    // A missing key means that the lock was lost, unless the deadline has passed by now: then the
+    // key may simply have expired during this call.
     return wasHeld && (found !== false || this.#timeLeft() <= 0)
   }
 
@@ -730,7 +738,7 @@ class Lock {
     for (;;) {
       await sleep(Math.max(this.#renewed + ttl / 3 - performance.now(), ttl / 20), this.lost)
       if (this.isLost()) return
-      await this.#renew(abortAfter(ttl / 4)).catch(ignoreKvorumError) // repeated until the deadline
+      await this.#renew(abortAfter(ttl / 4)).catch(ignoreKvorumError) // the loop retries until the lock's deadline
     }
   }
 
@@ -761,10 +769,10 @@ class Lock {
   }
 }
 
-/** A place in the queue of a lock. It decides only who tries next, so its errors are ignored. */
+/** One caller in the queue of a lock. The queue only decides who tries next, so its errors are ignored. */
 class Waiter {
   ticket = ''
-  nextNumber = 0 // 0: not known
+  nextNumber = 0 // the number for a new ticket; 0 until the queue has been listed
   storeAt = 0
 
   /** @param {Api} client @param {string} key */
@@ -804,7 +812,7 @@ class Waiter {
   /** @param {AbortSignal} [signal] */
   async #hasTurn(signal) {
     if (await this.#isBehindOthers().catch(ignoreKvorumError)) return false
-    // Polling with reads puts nothing into the log.
+    // Poll with a read, because a failed write would add an entry to the Raft log.
     return !this.ticket || !(await this.client.get(this.key, { signal }))
   }
 
@@ -868,7 +876,7 @@ async function readItem(key, reply) {
 
 /** @param {Exchange} reply */
 async function readRevision(reply) {
-  await reply.bytes() // to keep the connection
+  await reply.bytes() // drain the body so that the connection can be reused
   return revisionOf(reply)
 }
 
@@ -917,7 +925,7 @@ function formatValue(value) {
 }
 
 /**
- * JSON.stringify cannot write a bigint.
+ * Builds the JSON of a transaction by hand, because JSON.stringify cannot write a bigint.
  * @param {Record<string, Fields[]>} lists
  */
 function stringifyTransaction(lists) {
@@ -949,7 +957,7 @@ function decodeField(entry, name) {
 /** @param {Data} data */
 function toBytes(data) {
   if (data instanceof Uint8Array) return data
-  // TextEncoder would replace half a surrogate pair, so that different keys become one.
+  // Reject lone surrogates. TextEncoder would replace them, so different keys could become equal.
   const isText = typeof data === 'string' && !/\p{Surrogate}/u.test(data)
   if (isText) return new TextEncoder().encode(data)
   throw new TypeError('keys and values are well-formed strings or Uint8Arrays')

@@ -1,10 +1,10 @@
-/** A key of 1 to 1024 bytes, or a value of by default at most 1 MiB. Text is stored as UTF-8. */
+/** A key (1 to 1024 bytes) or a value (by default at most 1 MiB). Text is stored as UTF-8. */
 export type Data = string | Uint8Array
-/** A whole number of 64 bits. A `number` that is no safe integer throws a RangeError. */
+/** A signed 64-bit integer. A `number` that is not a safe integer throws a RangeError. */
 export type Integer = bigint | number
 
 export interface ClientOptions {
-  /** It is not sent over plain HTTP, except to this machine. */
+  /** The access token. It is never sent over plain HTTP, except to this machine. */
   token?: string
   /** How long a call keeps trying. Default 30,000, at most 100,000. */
   timeoutMs?: number
@@ -21,16 +21,22 @@ export class Client {
   /** Reads a key. Returns null if it is absent. */
   get(key: Data, options?: Abortable): Promise<Item | null>
 
-  /** Stores a value and returns its revision. It replaces the expiry, too. */
+  /** Stores a value and returns its revision. Without an expiry option, any earlier expiry is removed. */
   put(key: Data, value: Data, options?: WriteOptions & Expiry & Condition): Promise<number>
 
   /** Deletes a key and says whether it was there. */
   delete(key: Data, options?: WriteOptions & IfRevision): Promise<boolean>
 
-  /** Sets when a key expires: by default never. Returns its new revision, or null if absent. */
+  /**
+   * Sets when a key expires. Without `ttlMs` or `expiresAt`, removes its expiry. Returns the key's
+   * new revision, or null if the key is absent.
+   */
   expire(key: Data, options?: WriteOptions & Expiry & IfRevision): Promise<number | null>
 
-  /** Adds to a counter and returns the sum. An absent key counts from 0, and gets the expiry. */
+  /**
+   * Adds to a counter and returns the sum. An absent key counts as 0. The expiry applies only if
+   * the key is created.
+   */
   increment(key: Data, options?: WriteOptions & Expiry & Addition): Promise<bigint>
 
   /** Executes `then` if all comparisons hold, otherwise `else`, as one atomic step. */
@@ -43,15 +49,16 @@ export class Client {
   count(prefix?: Data, options?: RangeOptions): Promise<number>
 
   /**
-   * Yields the present keys, "ready", then each change of a key once and in order. It connects
-   * when the iteration begins, and from then on resumes after any outage. `break` or `signal`
-   * ends it without an error.
+   * Yields the existing keys, "ready", and then each change of a key, once and in order. The watch
+   * connects when the iteration begins, and from then on resumes after any outage. `break` or
+   * `signal` ends it without an error.
    */
   watch(options: ({ key: Data } | { prefix: Data }) & WatchOptions): AsyncGenerator<Event, void>
 
   /**
-   * Holds a lock while `work` runs, and returns its result. It is not reentrant. Waiters get it
-   * in order. Rejects with LockHeld before the work, or with LockLost after it.
+   * Holds a lock while `work` runs, and returns the result of `work`. The lock is not reentrant.
+   * Waiters get it in order of arrival. Rejects with LockHeld if the lock was not acquired in time,
+   * and with LockLost if it was lost before `work` ended.
    */
   lock<T>(name: string, work: (lock: Lock) => T | Promise<T>, options?: LockOptions): Promise<T>
 }
@@ -93,7 +100,7 @@ export interface Addition {
   max?: Integer
 }
 
-/** A key with its value. Where a reply has no value or revision, they are empty and 0. */
+/** A key with its value. If the reply has no value or revision, they are empty and 0. */
 export interface Item {
   readonly keyBytes: Uint8Array
   readonly value: Uint8Array
@@ -105,7 +112,7 @@ export interface Item {
   /** The time left, if it was stored with `ttlMs`. */
   readonly ttlMs?: number
   readonly expiresAt?: Date
-  /** In a listing with a delimiter: it stands for all keys that begin with this one. */
+  /** In a listing with a delimiter: this item stands for all keys that begin with `key`. */
   readonly isPrefix: boolean
 }
 
@@ -126,7 +133,7 @@ export type Operation = { key: Data } & (
   | ({ op: 'increment' } & Addition & Expiry)
 )
 
-/** At most 128 comparisons and operations, and 4 MiB. A branch can name a key once. */
+/** At most 128 comparisons and operations in total, and 4 MiB. A key may appear at most once in each branch. */
 export interface Transaction {
   compare?: Comparison[]
   then?: Operation[]
@@ -137,8 +144,9 @@ export interface TransactionResult {
   /** All comparisons held. */
   succeeded: boolean
   /**
-   * An item for each executed operation, or null for a key that was not found. It is null itself
-   * if the transaction can write and its first reply was lost: nodes keep no results.
+   * One element for each executed operation: an item, or null if the key was not found. `results`
+   * itself is null if the transaction contains writes and had to be retried after a lost reply,
+   * because nodes do not store the results.
    */
   results: (Item | null)[] | null
 }
@@ -147,23 +155,26 @@ export interface TransactionResult {
 export interface RangeOptions extends Abortable {
   start?: Data
   end?: Data
-  /** Shows one moment. A listing is then one page, and fails if that would exceed 100,000 keys. */
+  /** Reads all keys at the same moment. A listing is then one page, and fails if it would exceed 100,000 keys. */
   snapshot?: boolean
 }
 
 export interface ListOptions extends RangeOptions {
   reverse?: boolean
   keysOnly?: boolean
-  /** Groups the keys that have it after the prefix: see Item.isPrefix. */
+  /** Groups keys that contain the delimiter after the prefix, like directories; see Item.isPrefix. */
   delimiter?: Data
   limit?: number
   /** How many keys are in memory at a time. Default 1000. */
   pageSize?: number
 }
 
-/** With `fromNow` or `after`, missed changes reject with the code "watch-gap", without "reset". */
+/**
+ * A watch that has missed changes yields the event "reset". With `fromNow` or `after`, it rejects
+ * with the code "watch-gap" instead.
+ */
 export interface WatchOptions extends Abortable {
-  /** Leaves out the present keys. */
+  /** Leaves out the existing keys. */
   fromNow?: boolean
   /** Continues after the event with this id. */
   after?: string
@@ -172,30 +183,30 @@ export interface WatchOptions extends Abortable {
 }
 
 /**
- * "ready": all keys that were there at the beginning have come. Before it, `id` may be empty.
- * "reset": changes were missed. Forget all keys: the present ones follow, then "ready".
+ * "ready": all keys that existed at the start have been delivered. Before this event, `id` may be empty.
+ * "reset": changes were missed. Discard your copy of the keys. The current keys follow, then "ready".
  */
 export type Event =
   | { kind: 'put' | 'deleted' | 'expired'; id: string; item: Item; previous?: Item }
   | { kind: 'ready' | 'reset'; id: string }
 
 export interface LockOptions {
-  /** It is free this long after its holder has died or failed to release it. Default 15,000. */
+  /** The lock becomes free this long after its holder has died or failed to release it. Default 15,000. */
   ttlMs?: number
-  /** How long to wait for it. Default: without limit. */
+  /** How long to wait for the lock. Default: without limit. */
   waitMs?: number
   /** Ends the wait, as `waitMs` does. */
   signal?: AbortSignal
-  /** Tells others who has it. */
+  /** Tells other processes who holds the lock. */
   holder?: string
 }
 
 export interface Lock {
   /** A fencing token: it is higher than those of all earlier holders. */
   readonly token: number
-  /** Holds in a transaction as long as nobody else can have the lock. */
+  /** A comparison for transactions. It holds as long as nobody else can have the lock. */
   readonly condition: Comparison
-  /** Aborts when a tenth of the TTL is left without a renewal, or the lock is gone. */
+  /** Aborts when the lock is gone, or when renewals have failed until only a tenth of the TTL is left. */
   readonly lost: AbortSignal
 }
 
@@ -209,22 +220,22 @@ export class KvorumError extends Error {
 
 /** The call had no effect and never will have. */
 export class NotApplied extends KvorumError {
-  /** It may succeed later. */
+  /** True if the same call may succeed later. */
   readonly temporary: boolean
 }
 
 /** The write may have taken effect, or may still do so. */
 export class UnknownOutcome extends KvorumError {
   /**
-   * To find out, repeat the call with this key. The repetition must end within two minutes of the
-   * start of the first call: later, the write may run twice.
+   * To find out, repeat the call with this idempotency key. The repeated call must finish within
+   * two minutes of the start of the first call. After that, the write may run twice.
    */
   readonly idempotencyKey: string
 }
 
 /** `ifAbsent`, `ifPresent` or `ifRevision` did not hold. */
 export class ConditionFailed extends NotApplied {
-  /** That of the key, or 0 if it is absent. */
+  /** The key's current revision, or 0 if the key is absent. */
   readonly revision: number
 }
 

@@ -1,14 +1,14 @@
-// Package lease gives several keys one time to live. They stay as long as their owner keeps the
-// lease alive, and go together when it ends: for example all that a service has registered about
-// itself.
+// Package lease gives several keys a common time to live. The keys exist as long as their owner
+// keeps the lease alive, and disappear together when the lease ends. For example, a service can put
+// all keys with which it registers itself under one lease.
 //
-// If the owner ends the lease, all keys are deleted at one moment. If the owner dies, each key
-// expires when the time to live has passed since the last KeepAlive. The keys may be in different
-// shards, whose clocks differ a little, and a shard without a leader loses time: so some keys
-// may stay longer.
+// If the owner ends the lease, all keys are deleted atomically. If the owner dies, each key expires
+// when the time to live has passed since the last KeepAlive. Some keys may then outlive others,
+// because the keys may be in different shards. The clocks of shards differ slightly, and a shard's
+// clock stops while the shard has no leader.
 //
-// A key belongs to the lease until somebody else writes or deletes it. From then on the lease does
-// not touch it, and KeepAlive reports it.
+// A key belongs to the lease until another client writes or deletes it. After that the lease leaves
+// the key alone, and KeepAlive reports it as lost.
 package lease
 
 import (
@@ -24,24 +24,23 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// DefaultTTL is the time to live of a lease that was granted with 0.
+// DefaultTTL is the time to live that Grant uses if its ttl is 0.
 const DefaultTTL = 15 * time.Second
 
-// MaxKeys is how many keys a lease can have. End compares and deletes each of them, and a key of
-// the lease's own, in one transaction.
+// MaxKeys is the maximum number of keys in a lease. The limit exists because End must compare and
+// delete all of them, plus the lease's own key, in one transaction.
 const MaxKeys = wire.MaxTransactionKeys/2 - 1
 
 var (
-	// ErrEnded: the time to live was over, or the lease was ended. Its keys are gone, or will be
-	// soon.
+	// ErrEnded means that the lease has expired or was ended. Its keys are gone, or will be soon.
 	ErrEnded = errors.New("the lease has ended")
-	// ErrFull: the lease has MaxKeys keys.
+	// ErrFull means that the lease already has MaxKeys keys.
 	ErrFull = errors.New("the lease has as many keys as it can have")
 )
 
-// LostError names keys that do not belong to the lease any more. They are gone, or have another
-// revision than the lease has given them: mostly because somebody else has written them. Put makes
-// them the lease's again.
+// LostError names keys that no longer belong to the lease. They are gone, or their revision is not
+// that of the lease's last write, usually because another client has written them. Put attaches
+// such a key to the lease again.
 type LostError struct{ Keys []string }
 
 // Error implements error.
@@ -49,7 +48,7 @@ func (e *LostError) Error() string {
 	return fmt.Sprintf("keys that do not belong to the lease any more: %q", e.Keys)
 }
 
-// Lease is the owner's side of a lease. Its methods may be called at the same time.
+// Lease is a lease that this process owns. Its methods are safe for concurrent use.
 type Lease struct {
 	client *client.Client
 	prefix string
@@ -60,9 +59,9 @@ type Lease struct {
 	keys map[string]*ownedKey
 }
 
-// Grant begins a lease. It ends after ttl (0: DefaultTTL) unless KeepAlive is called before.
-// prefix, which may be empty, begins the lease's own key: give one that your token may write, such
-// as "app:".
+// Grant creates a lease. The lease expires after ttl unless KeepAlive is called in time. A ttl of 0
+// means DefaultTTL. The lease stores a key of its own under prefix, which may be empty. Choose a
+// prefix that your token may write, such as "app:".
 func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Duration) (*Lease, error) {
 	ttl = cmp.Or(ttl, DefaultTTL)
 	if ttl < wire.MinTTL || ttl > wire.MaxTTL {
@@ -73,17 +72,19 @@ func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Durati
 	return l, err
 }
 
-// ID is random. The key "lease:ID", after the prefix, exists as long as the lease.
+// ID returns the random id of the lease. The key prefix+"lease:"+ID exists as long as the lease
+// does.
 func (l *Lease) ID() string { return l.id }
 
 func (l *Lease) key() string { return l.prefix + "lease:" + l.id }
 
-// Put stores a key that belongs to the lease from now on, for the time that the lease has left. It
-// replaces a value that is there, also one of another lease. After a *LostError the value was
-// stored, but the key may have been overwritten since, and does not belong to the lease.
+// Put stores a key and attaches it to the lease. The key gets the lease's remaining time to live.
+// Put replaces any existing value, even if the key belongs to another lease. A *LostError means
+// that the value was stored, but the key may have been overwritten since, and does not belong to
+// the lease.
 //
-// If the outcome is unknown (client.ErrUnknownOutcome), call Put again. If you do not, and the
-// value was stored, the key does not belong to the lease: it expires by itself.
+// If the outcome is unknown (client.ErrUnknownOutcome), call Put again. Otherwise the value may be
+// stored without belonging to the lease: it is then not renewed, and expires.
 func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,16 +98,17 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	}
 	revision, err := l.write(ctx, wire.BatchOperation{Op: "put", Key: []byte(key), Value: value, TTL: left})
 	if err != nil {
-		return err // if the key was the lease's and was stored nevertheless, KeepAlive reports it
+		return err // if this write did change a key of the lease, the next KeepAlive reports the key as lost
 	}
 	for revision == 0 {
-		// The value was stored, but the reply with its revision was lost. While the value is still
-		// the same, another write of it changes nothing for others.
+		// The value was stored, but the reply with its revision was lost. To learn a revision, set
+		// the key's expiry again on condition that the value is unchanged. This does not affect
+		// other clients.
 		revision, err = l.write(ctx, wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: left},
 			wire.Comparison{Key: []byte(key), HasValue: true, Value: value})
 		if err != nil {
 			delete(l.keys, key)
-			return fmt.Errorf("%w: %v", &LostError{[]string{key}}, err) // not %w: err may say that nothing was applied
+			return fmt.Errorf("%w: %v", &LostError{[]string{key}}, err) // do not wrap err: it may say "not applied", although the value was stored
 		}
 	}
 	if owned == nil {
@@ -117,8 +119,8 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	return nil
 }
 
-// millisecondsLeft asks the cluster how long the lease lives: its clock stands still while a shard
-// has no leader.
+// millisecondsLeft asks the cluster for the lease's remaining time to live. The client cannot
+// compute that time itself, because a shard's clock stops while the shard has no leader.
 func (l *Lease) millisecondsLeft(ctx context.Context) (uint64, error) {
 	item, err := l.client.Get(ctx, l.key(), client.Consistency(wire.Linearizable))
 	if errors.Is(err, client.ErrNotFound) {
@@ -127,9 +129,10 @@ func (l *Lease) millisecondsLeft(ctx context.Context) (uint64, error) {
 	return uint64(max(item.ExpiresIn, wire.MinTTL).Milliseconds()), err
 }
 
-// KeepAlive lets the lease and its keys live for the whole time again. Call it every third of that
-// time. A *LostError names the keys that were lost since the last call, once; unless other errors
-// are joined to it, all other keys were renewed. After an error other than ErrEnded call it again.
+// KeepAlive resets the time to live of the lease and its keys to the full ttl. Call it every ttl/3.
+// A *LostError names the keys that were lost since the last call; each lost key is reported once.
+// If no other error is joined to the *LostError, all other keys were renewed. After any error other
+// than ErrEnded, call KeepAlive again.
 func (l *Lease) KeepAlive(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,8 +154,8 @@ func (l *Lease) keepAlive(ctx context.Context) (lost []string, err error) {
 	return l.renewAll(ctx)
 }
 
-// End deletes all keys of the lease at one moment. Keys that it has lost stay as they are.
-// ErrEnded: the time to live was over before, or an earlier call has ended the lease.
+// End atomically deletes all keys of the lease. Keys that the lease has lost are left unchanged.
+// End returns ErrEnded if the lease has already expired or was ended by an earlier call.
 func (l *Lease) End(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,7 +169,8 @@ func (l *Lease) End(ctx context.Context) error {
 		if err != nil || reply.Succeeded {
 			return err
 		}
-		// The lease has ended, or a key has another revision than expected. This finds out which.
+		// Either the lease has ended, or a key's revision is not the expected one. keepAlive finds
+		// out which, and updates the keys and revisions for the next try.
 		if _, err := l.keepAlive(ctx); err != nil {
 			return err
 		}
@@ -178,8 +182,8 @@ func (l *Lease) exists() wire.Comparison {
 	return wire.Comparison{Key: []byte(l.key()), Present: true}
 }
 
-// write executes an operation if the lease exists and the conditions hold, otherwise it returns
-// ErrEnded. It returns the new revision of the key, or 0 if that is not known.
+// write executes an operation if the lease exists and the conditions hold. Otherwise it returns
+// ErrEnded. It returns the key's new revision, or 0 if the reply with the revision was lost.
 func (l *Lease) write(ctx context.Context, o wire.BatchOperation, conditions ...wire.Comparison) (revision uint64, err error) {
 	reply, err := l.transact(ctx, append(conditions, l.exists()), []wire.BatchOperation{o})
 	switch {

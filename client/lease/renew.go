@@ -13,15 +13,17 @@ import (
 // the revision of the lease's last write.
 type ownedKey struct {
 	revision uint64
-	// Each renewal gives the key a new revision. If the reply is lost, the same request under the
-	// same idempotency key and number gets the first answer, with that revision. The servers
-	// remember it for ten minutes. Later the key counts as lost.
+	// Each renewal gives the key a new revision. If the reply is lost, the lease repeats the
+	// request with the same idempotency key and idempotency number, and gets the original reply
+	// with that revision. The servers normally remember the reply for ten minutes. After that, the
+	// lease treats the key as lost.
 	idempotencyKey string
-	renewals       uint64 // number of the last one
+	renewals       uint64 // the idempotency number of the last renewal
 	unknown        bool   // the last renewal has no answer yet
 }
 
-// renewAll renews the keys that still belong to the lease, and forgets and returns the others.
+// renewAll renews the keys that still belong to the lease. It removes the other keys from the lease
+// and returns them.
 func (l *Lease) renewAll(ctx context.Context) (lost []string, err error) {
 	var unknown []string
 	for key, owned := range l.keys {
@@ -29,7 +31,8 @@ func (l *Lease) renewAll(ctx context.Context) (lost []string, err error) {
 			unknown = append(unknown, key)
 		}
 	}
-	// the answer to an earlier renewal does not renew a key now
+	// First resolve the renewals whose outcome is unknown. Their replayed replies give the current
+	// revisions but do not extend the time to live, so these keys are renewed again below.
 	if lost, err = l.renew(ctx, unknown); err != nil {
 		return lost, err
 	}
@@ -39,7 +42,8 @@ func (l *Lease) renewAll(ctx context.Context) (lost []string, err error) {
 	return lost, err
 }
 
-// renew renews some keys, or gets the answer to their last renewal if that is unknown.
+// renew renews the given keys, and returns those that the lease has lost. If the outcome of a key's
+// last renewal is unknown, renew repeats that renewal instead of starting a new one.
 func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err error) {
 	if len(keys) == 0 {
 		return nil, nil

@@ -9,20 +9,20 @@ import (
 // Holder is the value of a lock's key, in JSON.
 type Holder struct {
 	Value string `json:"value"` // Options.Value
-	ID    string `json:"id"`    // random, another one each time that somebody gets the lock
+	ID    string `json:"id"`    // random, and different for each acquisition of the lock
 }
 
 // ParseHolder reads the value of a lock's key.
 func ParseHolder(value []byte) (Holder, error) {
 	var h Holder
 	if err := json.Unmarshal(value, &h); err != nil {
-		return Holder{}, fmt.Errorf("the key of a lock has another value: %w", err)
+		return Holder{}, fmt.Errorf("the value of the lock's key does not describe a lock holder: %w", err)
 	}
 	return h, nil
 }
 
 func newHolder(value string) string {
-	text, _ := json.Marshal(Holder{value, rand.Text()}) // strings can't fail
+	text, _ := json.Marshal(Holder{value, rand.Text()}) // encoding a struct of strings cannot fail
 	return string(text)
 }
 

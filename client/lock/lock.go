@@ -17,23 +17,25 @@ import (
 const (
 	// DefaultTTL is the default of Options.TTL.
 	DefaultTTL = 15 * time.Second
-	// MinTTL is the shortest TTL. It allows for only a few lost packets.
+	// MinTTL is the shortest allowed TTL. A lock with this TTL tolerates only a few lost packets.
 	MinTTL = 100 * time.Millisecond
 )
 
-// ErrHeld: another one has the lock, or is the next to get it.
-var ErrHeld = errors.New("another one has the lock")
+// ErrHeld means that another process holds the lock, or is ahead in the queue of waiters.
+var ErrHeld = errors.New("another process has the lock")
 
-// Options change a lock. All who use the same lock must use the same Prefix.
+// Options configure a lock. All users of the same lock must use the same Prefix.
 type Options struct {
 	// TTL is how long the lock stays taken after its holder has died. Default DefaultTTL.
 	TTL time.Duration
-	// Value tells others who has the lock, such as a host name. It is valid UTF-8.
+	// Value tells other processes who holds the lock, for example by a host name. It must be valid
+	// UTF-8.
 	Value string
-	// Prefix, unless empty, and the name of the lock are its key. The package comment has the
-	// default.
+	// If Prefix is not empty, the key of the lock is Prefix followed by the name. The package
+	// comment describes the default key.
 	Prefix string
-	// Unordered ignores the queue of waiters. It saves a listing, for locks that nobody waits for.
+	// Unordered makes the caller ignore the queue of waiters. This saves a listing, and is meant
+	// for locks that nobody waits for.
 	Unordered bool
 }
 
@@ -58,38 +60,40 @@ func (o *Options) key(name string) string {
 	return prefix + "lock:" + base
 }
 
-// Lock is a lock that this process has, or had until Lost was closed. Its methods may be called at
-// the same time.
+// Lock is a lock that this process holds until the channel of Lost is closed. Its methods are safe
+// for concurrent use.
 type Lock struct {
 	client *client.Client
 	key    string
 	ttl    time.Duration
-	value  string // of the key: a Holder
+	value  string // the value of the key: a Holder in JSON
 	token  uint64
 	lost   chan struct{}
 	stop   context.CancelFunc // ends the renewals
 
-	leaving sync.WaitGroup // for the deletion of the ticket
+	leaving sync.WaitGroup // tracks the goroutine that deletes this caller's queue ticket
 
-	// Until lost is closed these belong to the goroutine that renews; then they never change.
-	revision uint64    // of the key after the last renewal that is known
-	until    time.Time // when the lock is lost without another renewal
+	// Only the renewing goroutine uses these fields until lost is closed. After that they never
+	// change.
+	revision uint64    // the key's revision after the last renewal that is known to have succeeded
+	until    time.Time // when the lock counts as lost unless it is renewed
 }
 
-// Acquire waits until it gets the lock, or until ctx ends: then the error is ErrHeld as well as
-// that of ctx. An error of the cluster is a *client.Error. If its outcome is unknown, the lock may
-// stay taken for the TTL although nobody has it.
+// Acquire waits until it gets the lock or ctx ends. If ctx ends while another process holds the
+// lock, the error matches both ErrHeld and the error of ctx. An error from the cluster is a
+// *client.Error. If the outcome of that error is unknown, the lock may stay taken for the TTL
+// although no process holds it.
 //
-// Waiters get the lock in order of arrival. Leaving their queue takes a request after ctx has
-// ended, for 2 s at most.
+// Waiters get the lock in order of arrival. Acquire may return up to 2 s after ctx has ended,
+// because leaving the queue takes one more request.
 //
-// The lock is renewed until Release is called, also after ctx has ended.
+// The lock is renewed until Release is called, even after ctx has ended.
 func Acquire(ctx context.Context, c *client.Client, name string, o Options) (*Lock, error) {
 	return acquire(ctx, c, name, o, true)
 }
 
-// TryAcquire is Acquire, but if another one has the lock or waits for it, it returns
-// ErrHeld at once.
+// TryAcquire is like Acquire, but returns ErrHeld at once if another process holds the lock or is
+// waiting for it.
 func TryAcquire(ctx context.Context, c *client.Client, name string, o Options) (*Lock, error) {
 	return acquire(ctx, c, name, o, false)
 }
@@ -108,7 +112,7 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 		err = a.follow(ctx)
 	}
 	if errors.Is(err, ErrHeld) && ctx.Err() == nil {
-		if item, e := a.client.Get(ctx, a.key); e == nil { // only to say who has it
+		if item, e := a.client.Get(ctx, a.key); e == nil { // only to name the holder in the error
 			err = fmt.Errorf("%w: %s", ErrHeld, describe(item.Value))
 		}
 	}
@@ -130,7 +134,8 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 	return a.Lock, nil
 }
 
-// errLookAgain: what is in the key must be read from the beginning.
+// errLookAgain means that the state of the lock's key is unknown, so the caller must read it again
+// with a new watch.
 var errLookAgain = errors.New("the state of the lock is not known")
 
 // attempt is a Lock that is not yet acquired.
@@ -140,7 +145,7 @@ type attempt struct {
 	wait    bool
 	waiter  *waiter
 	held    error    // nil, or an ErrHeld that says who has the lock
-	unknown []string // values of creations whose outcome is not known: they may come later
+	unknown []string // the values of earlier creations with an unknown outcome, which may still take effect
 }
 
 // create takes the lock if nobody has it and nobody is ahead in its queue, or returns ErrHeld.
@@ -168,10 +173,11 @@ func (a *attempt) create(ctx context.Context) error {
 	if a.until = a.deadline(begun); time.Until(a.until) > a.ttl/2 {
 		return nil
 	}
-	return a.adopt(ctx, written.Revision) // the reply took long
+	return a.adopt(ctx, written.Revision) // the reply took so long that the lock must be renewed before it is used
 }
 
-// wasCreatedLate reports whether the key is from an earlier creation of this attempt.
+// wasCreatedLate reports whether the key was created by one of this attempt's earlier requests,
+// whose outcome was unknown.
 func (a *attempt) wasCreatedLate(ctx context.Context) bool {
 	if len(a.unknown) == 0 {
 		return false
@@ -180,8 +186,8 @@ func (a *attempt) wasCreatedLate(ctx context.Context) bool {
 	return err == nil && slices.Contains(a.unknown, string(item.Value))
 }
 
-// adopt takes a key that this attempt has created some time ago. It returns errLookAgain if it has
-// expired.
+// adopt takes ownership of a key that this attempt created some time ago, by renewing it. It
+// returns errLookAgain if the key has expired since.
 func (a *attempt) adopt(ctx context.Context, revision uint64) error {
 	a.token, a.revision, a.held = revision, revision, nil
 	err := a.renew(ctx)
@@ -191,8 +197,9 @@ func (a *attempt) adopt(ctx context.Context, revision uint64) error {
 	return err
 }
 
-// follow watches the key, and takes the lock when it is free. It returns ErrHeld if it shall not
-// wait or another one comes first, or errLookAgain.
+// follow watches the key, and tries to take the lock when it is free. It returns ErrHeld if the
+// lock is held and the caller does not want to wait, or if another process gets there first. It
+// returns errLookAgain if it must be called again.
 func (a *attempt) follow(ctx context.Context) error {
 	free := true
 	for event, err := range a.client.Watch(ctx, client.WatchOptions{Key: a.key}) {
@@ -222,24 +229,25 @@ func (a *attempt) follow(ctx context.Context) error {
 	return errLookAgain
 }
 
-// Token is a fencing token: a number that is higher than those of all earlier holders of this lock,
-// and does not change while the lock is held.
+// Token returns a fencing token: a number that is higher than the tokens of all earlier holders of
+// this lock. It does not change while the lock is held.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Condition holds as long as this process has the lock. In a transaction (client.Client.Transact)
-// it prevents writes that come too late.
+// Condition returns a comparison that holds as long as this process has the lock. Include it in a
+// transaction (client.Client.Transact) to prevent writes after the lock is lost.
 func (l *Lock) Condition() wire.Comparison {
 	return wire.Comparison{Key: []byte(l.key), HasValue: true, Value: []byte(l.value)}
 }
 
-// Lost is closed when another one may soon have the lock, and by Release. At least a tenth of the
-// TTL is left then to stop the work.
+// Lost returns a channel that is closed when another process may soon get the lock. At that point
+// at least a tenth of the TTL is left to stop the work. Release also closes the channel.
 func (l *Lock) Lost() <-chan struct{} { return l.lost }
 
-// Release frees the lock. Without an error this process certainly does not have it any more. After
-// an error it is free after the TTL at the latest. A context that has ended frees nothing.
+// Release releases the lock. If it returns nil, this process certainly no longer holds the lock. If
+// it returns an error, the lock becomes free after the TTL at the latest. Pass a live context: if
+// ctx has already ended, Release cannot delete the key.
 func (l *Lock) Release(ctx context.Context) error {
-	defer l.leaving.Wait() // a ticket that is left would delay the next waiter
+	defer l.leaving.Wait() // wait until the queue ticket is deleted, because it would delay the next waiter
 	l.stop()
 	<-l.lost
 	for revision := l.revision; ; {
@@ -250,7 +258,7 @@ func (l *Lock) Release(ctx context.Context) error {
 		case !errors.Is(err, client.ErrPreconditionFailed) && !errors.Is(err, client.ErrUnknownOutcome):
 			return err
 		}
-		present, failed := l.look(ctx) // a renewal may have come between
+		present, failed := l.look(ctx) // a renewal whose reply was lost may have changed the revision
 		if errors.Is(failed, errLost) {
 			return nil
 		}

@@ -9,11 +9,12 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// errLost: the key that this lock has created is gone, for good.
+// errLost means that the key that this Lock created is permanently gone.
 var errLost = errors.New("the lock is lost")
 
-// deadline is until when the lock is held after a renewal that was begun at this moment. It must
-// not be the moment of the reply: the servers count from some moment between the two.
+// deadline returns the time until which the lock is held after a renewal that was sent at begun. It
+// must not count from the reply, because the servers start the TTL at some moment between the
+// request and the reply.
 func (l *Lock) deadline(begun time.Time) time.Time { return begun.Add(l.ttl - l.ttl/10) }
 
 // keep renews the lock until it is lost or ctx ends.
@@ -46,7 +47,8 @@ func (l *Lock) renew(ctx context.Context) error {
 	}
 }
 
-// renewOnce gives up early enough for another attempt on a new connection.
+// renewOnce makes one attempt to renew the lock. It gives up after a quarter of the TTL, which
+// leaves time for another attempt on a new connection.
 func (l *Lock) renewOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.ttl/4)
 	defer cancel()
@@ -60,11 +62,12 @@ func (l *Lock) renewOnce(ctx context.Context) error {
 	if failed != nil {
 		return failed
 	}
-	l.revision = revision // changed by an earlier renewal without a reply
+	l.revision = revision // an earlier renewal whose reply was lost may have changed the revision
 	return err
 }
 
-// look returns the present revision of the key, or errLost if this lock has not created it.
+// look returns the current revision of the key. It returns errLost if the key is absent or belongs
+// to another holder.
 func (l *Lock) look(ctx context.Context) (revision uint64, err error) {
 	item, err := l.client.Get(ctx, l.key, client.Consistency(wire.Linearizable))
 	if errors.Is(err, client.ErrNotFound) || err == nil && string(item.Value) != l.value {

@@ -198,7 +198,7 @@ func TestWaitingIsAnnounced(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, err := Acquire(ctx, f.connect(t, "a"), "k", Options{})
-		if !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) || err.Error() != `lock "k": another one has the lock: host-7: context deadline exceeded` {
+		if !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) || err.Error() != `lock "k": another process has the lock: host-7: context deadline exceeded` {
 			t.Error(err)
 		}
 		if f.mu.writes != 1 {

@@ -16,36 +16,39 @@ import (
 )
 
 const (
-	// The key of a ticket is the lock's key, queueInfix, a number of ticketDigits, "-" and an id.
+	// The key of a ticket consists of the lock's key, queueInfix, a number with ticketDigits
+	// digits, "-" and a random id.
 	queueInfix   = "/queue/"
 	ticketDigits = 12
 
-	// A ticket has the TTL of its lock, within these limits. It can be short, as a waiter whose
-	// ticket has expired stores the same one again.
+	// A ticket has the TTL of its lock, clamped to these limits. A short TTL is harmless, because a
+	// waiter whose ticket has expired stores the same ticket again and so regains its position.
 	minTicketTTL = time.Second
 	maxTicketTTL = 5 * time.Second
 
-	// queueTimeout limits each use of the queue. A listing needs all shards, but a lock must work
-	// as long as its own shard does.
+	// queueTimeout limits each operation on the queue. Listing the tickets needs all shards, but a
+	// lock must keep working as long as the shard of its own key works.
 	queueTimeout = 2 * time.Second
-	// recheckInterval limits the wait for one ticket, whose shard may have failed.
+	// recheckInterval limits how long a waiter watches one ticket before it lists the queue again,
+	// because the ticket's shard may have failed.
 	recheckInterval = 10 * time.Second
 	retryPause      = 100 * time.Millisecond
 )
 
-// waiter is one caller's part in the queue of a lock. The package comment has the rules. The queue
-// decides only who tries next, so its errors are not reported. A nil waiter ignores the queue.
+// waiter represents one caller in the queue of a lock. The package comment describes the rules. The
+// queue only decides who tries to take the lock next, so its errors are not reported. A nil waiter
+// ignores the queue.
 type waiter struct {
 	client *client.Client
-	prefix string // of the keys of all tickets
+	prefix string // the common prefix of the keys of all tickets
 	value  []byte
 	ttl    time.Duration
 
-	// These are from the last listing.
-	ahead      string // key of the last ticket before this waiter; "": none
-	nextNumber uint64 // higher than those of the tickets before this waiter; 0: the listing failed
+	// These fields hold the result of the last listing.
+	ahead      string // key of the ticket directly before this waiter, or "" if there is none
+	nextNumber uint64 // a number above those of all tickets before this waiter, or 0 if the listing failed
 
-	ticket   string // its key; "" before join
+	ticket   string // key of this waiter's ticket; "" before join
 	stop     context.CancelFunc
 	renewing sync.WaitGroup
 }
@@ -95,14 +98,14 @@ func (w *waiter) list(ctx context.Context) (ahead string, nextNumber uint64, err
 	return ahead, nextNumber, nil
 }
 
-// awaitTurn joins the queue, and returns when isFirst holds or ctx ends. Call isFirst before it,
-// and leave at the end.
+// awaitTurn joins the queue, and returns when this waiter is first or ctx ends. The caller must
+// call isFirst before awaitTurn, and leave when it is done with the queue.
 func (w *waiter) awaitTurn(ctx context.Context) {
 	if w == nil {
 		return
 	}
 	if w.nextNumber == 0 {
-		w.isFirst(ctx) // an election may have ended meanwhile
+		w.isFirst(ctx) // the last listing failed, perhaps during a leader election that is over now
 	}
 	if w.ticket == "" && w.nextNumber > 0 {
 		w.join(ctx)
@@ -122,16 +125,18 @@ func (w *waiter) join(ctx context.Context) {
 		defer w.renewing.Done()
 		for ctx.Err() == nil {
 			begun := time.Now()
-			// A request that was cancelled could store the ticket after leave has deleted it.
+			// Do not cancel the request with ctx. A cancelled request could still take effect, and
+			// store the ticket after leave has deleted it.
 			storing, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueTimeout)
-			_, _ = w.client.Put(storing, w.ticket, w.value, client.TTL(w.ttl)) // it is repeated
+			_, _ = w.client.Put(storing, w.ticket, w.value, client.TTL(w.ttl)) // after an error, the next iteration tries again
 			cancel()
 			_ = pause(ctx, w.ttl/3-time.Since(begun))
 		}
 	}()
 }
 
-// awaitRemoval returns when a key is absent, or earlier.
+// awaitRemoval waits until key is absent. It returns early after an error or after recheckInterval,
+// so the caller must check again.
 func (w *waiter) awaitRemoval(ctx context.Context, key string) {
 	ctx, cancel := context.WithTimeout(ctx, recheckInterval)
 	defer cancel()
@@ -149,7 +154,7 @@ func (w *waiter) awaitRemoval(ctx context.Context, key string) {
 	}
 }
 
-// leave deletes the ticket, also if ctx has ended.
+// leave deletes the ticket, even if ctx has ended.
 func (w *waiter) leave(ctx context.Context) {
 	if w == nil || w.ticket == "" {
 		return
@@ -158,5 +163,5 @@ func (w *waiter) leave(ctx context.Context) {
 	defer cancel()
 	w.stop()
 	w.renewing.Wait()
-	_, _ = w.client.Delete(ctx, w.ticket) // after an error it expires
+	_, _ = w.client.Delete(ctx, w.ticket) // if this fails, the ticket expires
 }

@@ -30,7 +30,7 @@ def order(kv: kvorum.Client, session: str, product: str) -> str:
 def write_report(kv: kvorum.Client) -> None:
     with kv.lock("shop:report") as lock:
         report = ", ".join(item.text for item in kv.list("shop:order:", snapshot=True))
-        # The condition refuses the write if this process was paused and has lost the lock.
+        # The condition prevents the write if this process was paused and has lost the lock.
         kv.transact(compare=[lock.condition], then=[kvorum.Put("shop:report", report)])
 
 

@@ -1,19 +1,21 @@
-// Package queue has durable queues of jobs.
+// Package queue provides durable job queues.
 //
-// A job is a key that is deleted when the job is done. Before a worker does a job it takes a lock
-// of package client/lock that belongs to this job, and renews it while it works. So:
+// A job is a key that is deleted when the job is done. Before a worker processes a job, it takes
+// the job's lock (see package client/lock), and renews the lock while it works. This has the
+// following consequences:
 //
-//   - Each job is done at least once: if its worker dies, the lock expires and another one takes
-//     the job. A job may be done twice, so doing it again must do no harm.
-//   - One worker at a time has a job, until Job.Lost closes. A worker that was paused may learn of
-//     that too late: Job.Token tells a later worker from an earlier one.
-//   - Jobs are taken about in the order in which they were added, by the clocks of those who add
-//     them.
-//   - Waiting workers watch the queue, and all try to take a new job at once. So each new job costs
-//     as many requests as there are waiting workers.
+//   - Each job is processed at least once. If its worker dies, the lock expires and another worker
+//     takes the job. A job may therefore be processed twice, so processing must be idempotent.
+//   - Only one worker at a time has a job, until the channel of Job.Lost is closed. A paused worker
+//     may notice this too late. Use Job.Token to distinguish a later worker from an earlier one.
+//   - Jobs are taken roughly in the order in which they were added, according to the clocks of the
+//     producers.
+//   - Waiting workers watch the queue, and all of them try to take a new job at the same time. So
+//     the number of requests for each new job grows with the number of waiting workers.
 //
-// The keys are queue:NAME:job:ID and, for the locks, queue:NAME:claim:ID. As with locks, a name
-// keeps its prefix: the keys of app:mail begin with app:queue:mail:.
+// Jobs have the keys queue:NAME:job:ID, and their locks have the keys queue:NAME:claim:ID. As with
+// locks, the prefix of the name stays in front: the keys of the queue app:mail begin with
+// app:queue:mail:.
 package queue
 
 import (
@@ -33,25 +35,26 @@ import (
 // DefaultVisibility is the default of Options.Visibility.
 const DefaultVisibility = 30 * time.Second
 
-// Options change a queue.
+// Options configure a queue.
 type Options struct {
-	// Visibility is how long after the death of its worker a job comes back. A worker that lives
-	// keeps its job as long as it likes. From lock.MinTTL; default DefaultVisibility.
+	// Visibility is how long it takes for a job to become available again after its worker has
+	// died. A live worker keeps its job for as long as it needs. The minimum is lock.MinTTL, and
+	// the default is DefaultVisibility.
 	Visibility time.Duration
 }
 
 // Queue adds and takes jobs. It is safe for concurrent use, and needs no Close.
 type Queue struct {
 	client     *client.Client
-	jobs       string // prefix of keys
-	claims     string // prefix of keys
+	jobs       string // prefix of the keys of jobs
+	claims     string // prefix of the keys of the jobs' locks
 	visibility time.Duration
 }
 
 // New makes a Queue. Nothing is created in the cluster.
 func New(c *client.Client, name string, o Options) (*Queue, error) {
 	prefix, base := namespace.Split(name)
-	if base == "" || strings.Contains(prefix, "queue:") { // its keys could be jobs of another queue
+	if base == "" || strings.Contains(prefix, "queue:") { // with "queue:" in the prefix, this queue's keys could look like jobs of another queue
 		return nil, fmt.Errorf(`queue %q: use a name such as mail or app:mail, without "queue:" in it`, name)
 	}
 	if o.Visibility == 0 {
@@ -70,7 +73,8 @@ func (q *Queue) Add(ctx context.Context, value []byte) (id string, err error) {
 	return id, err
 }
 
-// Take waits until it gets a job, or until ctx ends. Then call Done or Return.
+// Take waits until it gets a job, or until ctx ends. The caller must finish the job with Job.Done
+// or Job.Return.
 func (q *Queue) Take(ctx context.Context) (*Job, error) {
 	job, err := q.takeFirst(ctx)
 	for job == nil && err == nil {
@@ -79,7 +83,7 @@ func (q *Queue) Take(ctx context.Context) (*Job, error) {
 	return job, err
 }
 
-// takeFirst takes the first job that is free. Without one it returns nil.
+// takeFirst takes the first job that no worker has. It returns nil if there is no such job.
 func (q *Queue) takeFirst(ctx context.Context) (*Job, error) {
 	taken := map[string]bool{}
 	for claim, err := range q.client.List(ctx, client.ListOptions{Prefix: q.claims, Consistency: wire.Linearizable}) {
@@ -103,7 +107,8 @@ func (q *Queue) takeFirst(ctx context.Context) (*Job, error) {
 	return nil, nil
 }
 
-// takeNext waits for a job that is added or comes back. It may return nil: then look again.
+// takeNext waits until a job is added or released, and takes it. If the watch has a gap, takeNext
+// returns nil, nil, and the caller must call it again.
 func (q *Queue) takeNext(ctx context.Context) (*Job, error) {
 	prefix := strings.TrimSuffix(q.jobs, "job:")
 	for event, err := range q.client.Watch(ctx, client.WatchOptions{Prefix: prefix, FromNow: true}) {
@@ -120,9 +125,10 @@ func (q *Queue) takeNext(ctx context.Context) (*Job, error) {
 	return nil, ctx.Err()
 }
 
-// takeAfter takes the job that an event makes free.
+// takeAfter tries to take the job that a watch event has made available. It returns nil if it gets
+// no job.
 func (q *Queue) takeAfter(ctx context.Context, event client.Event) (*Job, error) {
-	if event.Kind == wire.EventReady { // a job may have come before the watch began
+	if event.Kind == wire.EventReady { // a job may have been added before the watch began
 		return q.takeFirst(ctx)
 	}
 	if id, isJob := strings.CutPrefix(event.Item.Key, q.jobs); isJob && event.Kind == wire.EventPut {
@@ -132,7 +138,9 @@ func (q *Queue) takeAfter(ctx context.Context, event client.Event) (*Job, error)
 	if !isClaim || event.Kind == wire.EventPut {
 		return nil, nil
 	}
-	// Mostly the job is done. Taking its lock to find out would wake all other workers again.
+	// A job's lock has disappeared, usually because the job is done. Check that the job still
+	// exists before taking its lock, because taking and releasing the lock would wake all other
+	// workers again.
 	if _, there, err := q.read(ctx, id); !there {
 		return nil, err
 	}
@@ -148,7 +156,7 @@ func (q *Queue) take(ctx context.Context, id string) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, there, err := q.read(ctx, id) // only now: it may have been done meanwhile
+	value, there, err := q.read(ctx, id) // read after taking the lock, because another worker may have finished the job meanwhile
 	if there {
 		return &Job{ID: id, Value: value, queue: q, claim: claim}, nil
 	}
@@ -171,21 +179,23 @@ type Job struct {
 	claim *lock.Lock
 }
 
-// Lost is closed when another worker may soon take the job, and by Done and Return: see
-// lock.Lock.Lost.
+// Lost returns a channel that is closed when another worker may soon take the job. Done and Return
+// also close it. See lock.Lock.Lost.
 func (j *Job) Lost() <-chan struct{} { return j.claim.Lost() }
 
-// Token is higher than those of all earlier workers of this job: see lock.Lock.Token.
+// Token returns a fencing token that is higher than the tokens of all earlier workers of this job;
+// see lock.Lock.Token.
 func (j *Job) Token() uint64 { return j.claim.Token() }
 
-// Done removes the job. After an error it may be done again, for example if ctx had ended.
+// Done removes the job from the queue. If it returns an error, for example because ctx has ended,
+// another worker may process the job again.
 func (j *Job) Done(ctx context.Context) error {
 	_, err := j.queue.client.Delete(ctx, j.queue.jobs+j.ID, client.Once())
 	if errors.Is(err, client.ErrNotFound) {
-		err = nil // another worker has done it after Lost
+		err = nil // this worker had lost the job, and another worker has finished it
 	}
 	return errors.Join(err, j.claim.Release(ctx))
 }
 
-// Return lets another worker take the job, at once.
+// Return puts the job back, so that another worker can take it at once.
 func (j *Job) Return(ctx context.Context) error { return j.claim.Release(ctx) }

@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// ParseUsualOperation reads a valid get, put or delete in the form that AppendLine writes, without
-// the newline. For any other line ok is false, and UnmarshalJSON decides. Key and Value may be
-// parts of line.
+// ParseUsualOperation is a fast path for parsing a line of a batch, given without its newline. It
+// accepts only a valid get, put or delete in exactly the form that AppendLine writes. For any other
+// line ok is false, and the caller must fall back to UnmarshalJSON. Key and Value may share memory
+// with line.
 func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 	l := usualLine{rest: line}
 	switch {
@@ -47,7 +48,7 @@ func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 
 // ResultDecoder reads the results of one batch. The zero value is ready for use.
 type ResultDecoder struct {
-	receipt     *Receipt // the last one: most results of an auto-batch have the same
+	receipt     *Receipt // the last receipt, cached because most results of an auto-batch have the same receipt
 	receiptJSON string
 }
 
@@ -61,7 +62,8 @@ func (d *ResultDecoder) Decode(line []byte) (BatchResult, error) {
 	return r, err
 }
 
-// decodeUsual reads a success in the form that ResultEncoder writes.
+// decodeUsual is the fast path of Decode. It accepts only a successful result in exactly the form
+// that ResultEncoder writes.
 func (d *ResultDecoder) decodeUsual(line []byte) (r BatchResult, ok bool) {
 	l := usualLine{rest: line}
 	if !l.skip(`{"index":0`) {
@@ -88,7 +90,7 @@ func (d *ResultDecoder) decodeUsual(line []byte) (r BatchResult, ok bool) {
 	return r, l.ends()
 }
 
-// decodeReceipt returns nil if text is no receipt.
+// decodeReceipt parses a receipt. It returns nil if text is not a valid receipt.
 func (d *ResultDecoder) decodeReceipt(text []byte) *Receipt {
 	if string(text) != d.receiptJSON {
 		var receipt *Receipt
@@ -100,8 +102,9 @@ func (d *ResultDecoder) decodeReceipt(text []byte) *Receipt {
 	return d.receipt
 }
 
-// usualLine reads JSON with fields in a known order, without white space and without escapes. A
-// field that does not come next is absent. Anything unexpected drops the rest, so that ends fails.
+// usualLine is a minimal JSON parser for lines whose fields are in a known order, without white
+// space or escapes. If an expected field does not come next, it counts as absent. On any unexpected
+// input the parser discards the rest of the line, so that the final call of ends returns false.
 type usualLine struct{ rest []byte }
 
 func (l *usualLine) ends() bool { return string(l.rest) == "}" }
@@ -155,7 +158,8 @@ func (l *usualLine) text() []byte {
 	return text
 }
 
-// bytes reads what appendBytes writes; nil if it is absent.
+// bytes reads a field that appendBytes has written. b is nil if the field is absent. isOfLine
+// reports whether b shares memory with the line.
 func (l *usualLine) bytes(field string) (b []byte, isOfLine bool) {
 	switch {
 	case !l.skip(field):

@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// With encoding/json, the lines of a batch took more CPU time than its writes. So the usual
-// lines are written here, and read in batchread.go, without reflection.
+// With encoding/json, encoding and decoding the lines of a batch took more CPU time than executing
+// its writes. So this file writes the common lines without reflection, and batchread.go reads them.
 
-// AppendLine appends the operation as a line of a batch. It means the same as that of MarshalJSON,
-// but has base64 also for text that would need escapes or is not ASCII.
+// AppendLine appends the operation as a line of a batch. The line is equivalent to the output of
+// MarshalJSON, but it also uses base64 for text that would need escapes or is not ASCII.
 func (o *BatchOperation) AppendLine(line []byte) []byte {
 	line = appendText(append(line, `{"op":`...), o.Op)
 	line = appendBytes(line, `,"key`, o.Key)
@@ -42,12 +42,13 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 
 // ResultEncoder writes the results of one batch. The zero value is ready for use.
 type ResultEncoder struct {
-	receipt     *Receipt // the last one: most results of an auto-batch have the same
+	receipt     *Receipt // the last receipt, cached because most results of an auto-batch have the same receipt
 	receiptJSON []byte
 }
 
-// AppendLine appends the JSON of MarshalJSON and a newline. A result with a receipt, which only
-// programs read, has base64 also for text that would need escapes or is not ASCII.
+// AppendLine appends the same JSON as MarshalJSON, followed by a newline. There is one difference:
+// in a result with a receipt, which only client libraries read, a value that would need escapes or
+// is not ASCII is written in base64.
 func (e *ResultEncoder) AppendLine(line []byte, r *BatchResult) []byte {
 	line = strconv.AppendInt(append(line, `{"index":`...), int64(r.Index), 10)
 	line = strconv.AppendInt(append(line, `,"status":`...), int64(r.Status), 10)
@@ -101,7 +102,8 @@ func appendText[T string | []byte](line []byte, text T) []byte {
 	return append(append(append(line, '"'), text...), '"')
 }
 
-// appendBytes appends a field as text or as base64. field ends before the name's closing quote.
+// appendBytes appends b as a text field, or as a base64 field if b is not plain text. field lacks
+// the closing quote of the name, as in `,"key`, so that "_base64" can be added.
 func appendBytes(line []byte, field string, b []byte) []byte {
 	line = append(line, field...)
 	if isPlain(b) {

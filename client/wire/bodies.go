@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// Entry is one line of a listing and of an import file (NDJSON). Keys and values are any bytes:
-// those that are valid UTF-8 stand in key and value, the others in base64 in key_base64 and
-// value_base64. See bytes.go.
+// Entry is one line of a listing or of an import file (NDJSON). Keys and values may be arbitrary
+// bytes. If they are valid UTF-8, they are written to the JSON fields key and value, and otherwise
+// to key_base64 and value_base64. See bytes.go.
 type Entry struct {
 	Key      []byte
 	Value    []byte
 	Revision uint64 // 0 in import files
-	// TTL is how long the key still lives, in ms; 0: until it is deleted. In import files it is how
-	// long it shall live.
+	// TTL is the time until the key expires, in ms, or 0 if the key has no TTL. In an import file
+	// it is the TTL to give to the key.
 	TTL uint64
-	// ExpiresAt is the deadline of a key that has one in place of a TTL; else the zero time.
+	// ExpiresAt is the key's deadline, or the zero time if it has none. A key never has both a
+	// deadline and a TTL.
 	ExpiresAt time.Time
 	Kind      EntryKind
 }
@@ -25,15 +26,15 @@ type EntryKind uint8
 
 const (
 	KeyAndValue  EntryKind = iota
-	KeyOnly                // all but Value: in a listing with keys_only
-	CommonPrefix           // only Key, which stands in prefix or prefix_base64: in a listing with a delimiter
+	KeyOnly                // every field except Value; used in a listing with keys_only
+	CommonPrefix           // only Key, in the JSON field prefix or prefix_base64; used in a listing with a delimiter
 )
 
-// End is the last line of every NDJSON reply. A stream without it was cut.
+// End is the last line of every NDJSON reply. A stream that lacks this line was truncated.
 type End struct {
 	Complete bool     `json:"complete"`
 	Count    int      `json:"count"`
-	Cursor   string   `json:"cursor,omitempty"`  // listing: pass it on to go on after the limit
+	Cursor   string   `json:"cursor,omitempty"`  // in a listing: send it in the next request to get the next page
 	Problem  *Problem `json:"problem,omitempty"` // why the stream is not complete
 }
 
@@ -48,61 +49,64 @@ type BatchOperation struct {
 	// IfRevision, unless nil, is the revision that the key must have. Nodes refuse 0, which no key
 	// has, so the revision of a failed read cannot make a write unconditional.
 	IfRevision *uint64
-	// TTL is how long the key lives, in ms; 0: until it is deleted. Not for get and delete.
+	// TTL is the key's time to live in ms; 0 means that the key does not expire. Gets and deletes
+	// take no TTL.
 	TTL uint64
 	// ExpiresAt, unless zero, is a deadline in place of a TTL. See CheckDeadline.
 	ExpiresAt time.Time
-	By        int64 // increment: what to add; 0 changes nothing. Without "by", JSON means 1.
-	// Min and Max, unless nil, are the lowest and the highest sum that an increment may store.
-	// Beyond them it is refused with CodeNumberRange.
+	By        int64 // the amount that an increment adds, which may be 0; in JSON, a missing "by" means 1
+	// Min and Max, if not nil, are the lowest and the highest sum that an increment may store. An
+	// increment outside these bounds is refused with CodeNumberRange.
 	Min, Max       *int64
 	IdempotencyKey string
-	// IdempotencyNumber, 1 to MaxIdempotencyNumber, makes the write one of many under one
-	// IdempotencyKey; 0 = none. See openapi.yaml.
+	// IdempotencyNumber lets a sequence of writes share one IdempotencyKey. Each write has a higher
+	// number than the previous write, from 1 to MaxIdempotencyNumber. 0 means that the write is not
+	// part of a sequence. See openapi.yaml.
 	IdempotencyNumber uint64
-	// Restore only: Revision is that of the key in the backup, BaseRevision that of the
-	// RestoreRequest which came before.
+	// These fields are for restore operations only. Revision is the key's revision in the backup.
+	// BaseRevision must match the preceding RestoreRequest.
 	Revision, BaseRevision uint64
 }
 
 // PrefixDeleted is the reply of DELETE /v1/kv?prefix=.
 type PrefixDeleted struct {
-	Deleted  uint64 `json:"deleted"` // keys; after an unknown outcome there may be more
+	Deleted  uint64 `json:"deleted"` // number of deleted keys; it may be too low after an unknown outcome
 	Complete bool   `json:"complete"`
-	// Problem says why it is not complete. The same request deletes the rest.
+	// Problem says why the deletion is incomplete. Repeating the request deletes the remaining
+	// keys.
 	Problem *Problem `json:"problem,omitempty"`
 }
 
-// RestoreRequest is the body of POST /v1/restore. It makes an empty cluster ready for the keys of a
-// backup: whatever is written afterwards gets revisions above BaseRevision. An interrupted restore
-// can go on with the same number, or with one that is higher by a multiple of store.RestoreStep.
+// RestoreRequest is the body of POST /v1/restore. It prepares an empty cluster for the keys of a
+// backup. All later writes get revisions above BaseRevision. An interrupted restore can be resumed
+// with the same BaseRevision, or with one that is higher by a multiple of store.RestoreStep.
 type RestoreRequest struct {
 	BaseRevision uint64 `json:"base_revision"`
 }
 
-// MaxBaseRevision bounds RestoreRequest.BaseRevision, so that JSON holds all later revisions
-// exactly.
+// MaxBaseRevision is the upper limit of RestoreRequest.BaseRevision. It leaves room for later
+// revisions below 2^53, so that JSON parsers that use floating point read them exactly.
 const MaxBaseRevision = 1 << 52
 
 // BatchResult is one line of the reply to POST /v1/batch, in the order of the operations.
 type BatchResult struct {
 	Index    int // position in the request, from 0
-	Status   int // as the single request would have been answered: 200, 201, 204, 404, 412, ...
+	Status   int // the HTTP status that a single request would have got: 200, 201, 204, 404, 412, ...
 	Outcome  Outcome
 	Revision uint64
-	Value    []byte // get, and increment: the sum
+	Value    []byte // the value of a get, or the sum of an increment
 	HasValue bool
 	Problem  *Problem
 
-	// In auto-batches only, see AutoBatchQuery.
-	TTL       uint64    // how long the key still lives, in ms; 0: until it is deleted
-	ExpiresAt time.Time // the deadline of a key that has one in place of a TTL
-	Replayed  bool      // an earlier request under the same idempotency key did it
-	Receipt   *Receipt  // nil if no replica executed it; shared by results: read only
+	// The remaining fields are set only in auto-batches; see AutoBatchQuery.
+	TTL       uint64    // time until the key expires, in ms; 0 if it has no TTL
+	ExpiresAt time.Time // the key's deadline, if it has a deadline instead of a TTL
+	Replayed  bool      // an earlier request with the same idempotency key executed the write
+	Receipt   *Receipt  // nil if no replica executed the operation; shared between results, so do not modify it
 }
 
-// IdempotencyResult is the reply of GET /v1/operations/{idempotency-key}: the result of the first
-// write with this key.
+// IdempotencyResult is the reply of GET /v1/operations/{idempotency-key}. It holds the result of
+// the first write with that idempotency key.
 type IdempotencyResult struct {
 	Key            string  `json:"-"`
 	IdempotencyKey string  `json:"idempotency_key"`
@@ -111,11 +115,12 @@ type IdempotencyResult struct {
 	Revision       uint64  `json:"revision"`
 	Shard          Shard   `json:"shard"`
 	Slot           uint8   `json:"slot"`
-	// of a transaction that was executed: whether its comparisons held
+	// Succeeded is set for a transaction that was executed, and says whether its comparisons held.
 	Succeeded *bool `json:"succeeded,omitempty"`
-	// of writes with sequence numbers: the last one, which this is
+	// Number is set for a sequence of writes with idempotency numbers. It is the last number, and
+	// this result describes that write.
 	Number uint64 `json:"idempotency_number,omitempty"`
-	// when it was applied, by the leader's clock, in whole seconds
+	// Time is when the write was applied, by the leader's clock, in whole seconds.
 	Time time.Time `json:"time"`
 }
 
@@ -127,24 +132,24 @@ type Member struct {
 	APIAddress  string `json:"api_address"`
 }
 
-// Table is the slot table: the reply of GET /v1/cluster/table. Epoch counts changes of ownership,
-// Version every change.
+// Table is the slot table, and the reply of GET /v1/cluster/table. Epoch increases when buckets
+// change their owner. Version increases with every change of the table.
 type Table struct {
 	Cluster string `json:"cluster"`
-	// tells clusters of one name apart; "" while it is not known
+	// ID distinguishes clusters that have the same name. It is "" until the node knows it.
 	ID           string             `json:"id,omitempty"`
 	Epoch        uint64             `json:"epoch"`
 	Version      uint64             `json:"version"`
-	SlotFunction string             `json:"slot_function"`       // at creation: last-byte or hash
-	ShardCount   uint32             `json:"shard_count"`         // at creation
-	Slots        []Shard            `json:"slots"`               // 256 shard ids, by slot; for a divided one, of bucket 0
-	Divisions    []Division         `json:"divisions,omitempty"` // of the slots that have several owners
-	Shards       map[Shard][]Member `json:"shards"`              // the voters
-	// ReadReplicas are those that have caught up, by shard. They do not vote.
+	SlotFunction string             `json:"slot_function"`       // as chosen when the cluster was created: last-byte or hash
+	ShardCount   uint32             `json:"shard_count"`         // the number of shards when the cluster was created
+	Slots        []Shard            `json:"slots"`               // the owning shard of each of the 256 slots; for a divided slot, the owner of bucket 0
+	Divisions    []Division         `json:"divisions,omitempty"` // the owners of the buckets of slots that are divided among several shards
+	Shards       map[Shard][]Member `json:"shards"`              // the voters of each shard
+	// ReadReplicas lists, for each shard, the read replicas that have caught up. They do not vote.
 	ReadReplicas map[Shard][]Member `json:"read_replicas,omitempty"`
 	Nodes        []Node             `json:"nodes,omitempty"`
-	Splits       []Split            `json:"splits,omitempty"`  // unfinished ones
-	Tokens       []Token            `json:"tokens,omitempty"`  // between nodes only
+	Splits       []Split            `json:"splits,omitempty"`  // splits in progress
+	Tokens       []Token            `json:"tokens,omitempty"`  // sent only between nodes, never to clients
 	Settings     Settings           `json:"settings,omitzero"` // zero while the table is not known
 }
 
@@ -159,43 +164,47 @@ type Node struct {
 	NonVoting   bool   `json:"non_voting,omitempty"` // it has only read replicas
 }
 
-// NodeReport is what a node says of itself to the others.
+// NodeReport is the status that a node reports about itself to other nodes.
 type NodeReport struct {
-	// TableVersion is that of the slot table that the node uses.
+	// TableVersion is the version of the slot table that the node uses.
 	TableVersion uint64       `json:"table_version"`
 	Name         string       `json:"name"`
 	Disk         string       `json:"disk"`
-	Version      string       `json:"version"` // of its program
+	Version      string       `json:"version"` // version of the kvorum binary
 	Started      time.Time    `json:"started"`
 	Joined       bool         `json:"joined"`   // it has opened its replicas
-	Replicas     []NodeStatus `json:"replicas"` // those that are open
-	// Has are the Raft ids of all replicas that the node has, by shard, also of those that wait.
+	Replicas     []NodeStatus `json:"replicas"` // the status of each open replica
+	// Has maps each shard to the Raft id of the node's replica of it. Unlike Replicas, it includes
+	// replicas that are not open yet.
 	Has map[Shard]string `json:"has"`
 	// StaleJoin: see PlacementNode.
 	StaleJoin []string `json:"stale_join,omitempty"`
 	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
-	// As in NodeStatus, also for a node without replicas.
+	// Quota and DiskState match Quota and Disk in NodeStatus. They are repeated here so that a node
+	// without replicas reports them too.
 	Quota     uint64 `json:"quota_bytes,omitempty"`
 	DiskState string `json:"disk_state,omitempty"`
-	// Capacity is how many bytes of data its memory and its disk are made for: at most Quota.
+	// Capacity is the number of bytes of data that the node's memory and disk can hold. It is at
+	// most Quota.
 	Capacity uint64 `json:"capacity_bytes,omitempty"`
 	// The addresses that the node registers.
 	PeerAddress string `json:"peer_address,omitempty"`
 	APIAddress  string `json:"api_address,omitempty"`
-	// NotReady has the reasons that concern no single replica, such as an expired certificate.
+	// NotReady lists the reasons for not being ready that concern the whole node, such as an
+	// expired certificate.
 	NotReady []string `json:"not_ready,omitempty"`
 }
 
 // PathNewReplica is where a node is asked on its peer port to make a replica.
 const PathNewReplica = "/v1/node/replica"
 
-// NewReplica asks a node to make a replica of a shard that exists. In the reply ID is the replica's
-// id in Raft.
+// NewReplica asks a node to create a replica of an existing shard. In the reply, ID is the Raft id
+// of the new replica.
 type NewReplica struct {
 	Shard Shard `json:"shard"`
-	// Parent, unless nil, is a shard of which the node has a replica, and that is about to split:
-	// the node prepares the new replica, and makes it when the shard has split. Members and
-	// Configuration are not used.
+	// Parent, if not nil, is the shard from which Shard is about to be split off. The node must
+	// have a replica of Parent. It only prepares the new replica now, and creates it when Parent
+	// has split. Members and Configuration are then not used.
 	Parent *Shard `json:"parent,omitempty"`
 	ID     string `json:"id,omitempty"`
 	// Configuration is the index of the log entry that made Members the members of the shard.
@@ -208,7 +217,8 @@ type DrainRequest struct {
 	Cancel bool `json:"cancel,omitempty"` // the node may have replicas again
 }
 
-// UnmarshalJSON refuses unknown, doubled and empty fields and other spellings by name.
+// UnmarshalJSON rejects fields that are unknown, duplicated, null or in the wrong case. The error
+// names the field.
 func (d *DrainRequest) UnmarshalJSON(b []byte) error {
 	var body struct{ Cancel *bool }
 	if err := readObject(b, &body, []string{"cancel"}); err != nil || body.Cancel == nil {
@@ -218,7 +228,7 @@ func (d *DrainRequest) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// ShardMembers has the members of a shard by their Raft ids, as a committed log entry made them.
+// ShardMembers lists the Raft ids of a shard's members, as set by a committed log entry.
 type ShardMembers struct {
 	Index    uint64   `json:"index"` // of that entry
 	Voters   []string `json:"voters"`
@@ -229,20 +239,22 @@ type ShardMembers struct {
 type Split struct {
 	Shard    Shard `json:"shard"`
 	NewShard Shard `json:"new_shard"`
-	Slots    Slots `json:"slots"` // how many of them the new shard gets
-	// planned: the slots are still the old shard's; handed-over: the new shard has them, and the
-	// old one keeps a copy until each replica of the new one has a snapshot
+	Slots    Slots `json:"slots"` // how many slots the new shard gets
+	// State is "planned" while the old shard still owns the slots. It is "handed-over" once the new
+	// shard owns them. The old shard then keeps a copy of their data until each replica of the new
+	// shard has a snapshot.
 	State string `json:"state"`
 }
 
-// SplitReply is the reply of POST /v1/cluster/shards/{shard}/split. The split goes on by itself.
+// SplitReply is the reply of POST /v1/cluster/shards/{shard}/split. The split continues in the
+// background.
 type SplitReply struct {
 	Shard    Shard `json:"shard"`
 	NewShard Shard `json:"new_shard"`
 	Slots    Slots `json:"slots"`
 }
 
-// NodeStatus is what one replica says of itself.
+// NodeStatus is the status that one replica reports about itself.
 type NodeStatus struct {
 	Node          string       `json:"node"`
 	Cluster       string       `json:"cluster"`
@@ -254,16 +266,18 @@ type NodeStatus struct {
 	AppliedIndex  uint64       `json:"applied_index"`
 	LastLogIndex  uint64       `json:"last_log_index"`
 	SnapshotIndex uint64       `json:"snapshot_index"`
-	ReplicaID     string       `json:"replica_id"`    // in Raft
-	Configuration ShardMembers `json:"configuration"` // as far as this replica has applied
-	// NeedsSplitSnapshot: a split has made the shard, and this replica has no snapshot yet.
+	ReplicaID     string       `json:"replica_id"`    // the replica's id in Raft
+	Configuration ShardMembers `json:"configuration"` // the members according to the log entries that this replica has applied
+	// NeedsSplitSnapshot is true if the shard was created by a split and this replica has no
+	// snapshot yet.
 	NeedsSplitSnapshot bool `json:"needs_part,omitempty"`
-	// HandoverSeconds, of a shard that was made by a split: how long its slots took no writes. Only
-	// its first leader knows that.
+	// HandoverSeconds is how long writes to the shard's keys were blocked during the split that
+	// created the shard. Only the shard's first leader reports it.
 	HandoverSeconds float64 `json:"handover_seconds,omitempty"`
 	// SnapshotTransfers are the snapshots that this replica is sending, as the leader.
 	SnapshotTransfers []SnapshotTransfer `json:"snapshot_transfers,omitempty"`
-	// SlowLinks are the nodes that this replica avoids as leaders, as their links were very slow.
+	// SlowLinks lists the nodes that this replica avoids as leaders, because their network links
+	// were very slow.
 	SlowLinks []string `json:"slow_links,omitempty"`
 	// Operations counts the reads and writes that this replica was asked for since it was opened.
 	Operations uint64 `json:"operations"`
@@ -271,7 +285,8 @@ type NodeStatus struct {
 	Keys       uint64 `json:"keys"`
 	Bytes      uint64 `json:"bytes"`
 	Quota      uint64 `json:"quota_bytes"`
-	// of the whole machine, hex; equal at equal applied index
+	// Digest is a checksum of the whole state machine, in hex. Replicas with the same applied index
+	// have the same digest.
 	Digest     string    `json:"digest"`
 	Ready      bool      `json:"ready"`
 	NotReady   []string  `json:"not_ready,omitempty"` // reasons
@@ -292,18 +307,20 @@ type SnapshotTransfer struct {
 // ClusterStatus is the reply of GET /v1/cluster.
 type ClusterStatus struct {
 	Table  Table         `json:"table"`
-	Nodes  []NodeState   `json:"nodes"` // those of the table
+	Nodes  []NodeState   `json:"nodes"` // one for each node in the slot table
 	Shards []ShardStatus `json:"shards"`
 }
 
-// NodeState says whether a node answers. Joined: it has opened its replicas.
+// NodeState says whether a node answers. Joined is true if the node has opened its replicas.
 type NodeState struct {
 	Name   string `json:"name"`
 	Joined bool   `json:"joined"`
 	Error  string `json:"error,omitempty"` // why it could not be asked
-	// LostData: the node answers, but with another data directory than the cluster knows.
+	// LostData is true if the node answers, but has a different data directory than the cluster has
+	// recorded for it.
 	LostData bool `json:"lost_data,omitempty"`
-	// NotReady has the reasons that concern no single replica, such as an expired certificate.
+	// NotReady lists the reasons for not being ready that concern the whole node, such as an
+	// expired certificate.
 	NotReady []string `json:"not_ready,omitempty"`
 }
 
@@ -316,20 +333,22 @@ type ShardStatus struct {
 	ReadReplicas []ReplicaStatus `json:"read_replicas,omitempty"`
 }
 
-// ReplicaStatus is a member with what it says of itself, or why it could not be asked.
+// ReplicaStatus is a member of a shard, with the status that it reports or the reason why it could
+// not be asked.
 type ReplicaStatus struct {
 	Member
 	Status *NodeStatus `json:"status,omitempty"`
 	Error  string      `json:"error,omitempty"`
 }
 
-// TransferRequest is the body of POST /v1/cluster/shards/{shard}/transfer-leader. To may be empty:
-// any voter that is up.
+// TransferRequest is the body of POST /v1/cluster/shards/{shard}/transfer-leader. If To is empty,
+// any voter that is up may become the leader.
 type TransferRequest struct {
 	To string `json:"to,omitempty"`
 }
 
-// UnmarshalJSON refuses unknown, doubled and empty fields and other spellings by name.
+// UnmarshalJSON rejects an empty "to", and fields that are unknown, duplicated, null or in the
+// wrong case. The error names the field.
 func (t *TransferRequest) UnmarshalJSON(b []byte) error {
 	var body struct{ To *string }
 	if err := readObject(b, &body, []string{"to"}); err != nil || body.To == nil {
@@ -348,8 +367,8 @@ type TransferReply struct {
 	Leader string `json:"leader"`
 }
 
-// SnapshotReply is the reply of POST /v1/cluster/shards/{shard}/snapshot: the index each replica's
-// snapshot stands at.
+// SnapshotReply is the reply of POST /v1/cluster/shards/{shard}/snapshot. Replicas holds the log
+// index of each replica's snapshot.
 type SnapshotReply struct {
 	Shard    Shard             `json:"shard"`
 	Replicas map[string]uint64 `json:"replicas"`

@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// textOrBase64 splits b over the two JSON fields: text when it is valid UTF-8, else base64.
+// textOrBase64 returns b as text if it is valid UTF-8, and otherwise as base64. The other result is
+// nil.
 func textOrBase64(b []byte) (text, encoded *string) {
 	if utf8.Valid(b) {
 		s := string(b)
@@ -53,7 +54,7 @@ type listedJSON struct {
 	PrefixBase64 *string `json:"prefix_base64,omitempty"`
 }
 
-// MarshalJSON writes text where it can, base64 where it must.
+// MarshalJSON writes keys and values as text if they are valid UTF-8, and otherwise in base64.
 func (e Entry) MarshalJSON() ([]byte, error) {
 	j := listedJSON{entryJSON: e.withoutBytes()}
 	if e.Kind == CommonPrefix {
@@ -122,7 +123,7 @@ type batchOperationJSON struct {
 	BaseRevision   uint64  `json:"base_revision,omitempty"`
 }
 
-// MarshalJSON writes text where it can, base64 where it must.
+// MarshalJSON writes keys and values as text if they are valid UTF-8, and otherwise in base64.
 func (o BatchOperation) MarshalJSON() ([]byte, error) {
 	j := batchOperationJSON{Op: o.Op, IfAbsent: o.IfAbsent, IfPresent: o.IfPresent, Min: o.Min, Max: o.Max, Revision: o.Revision, BaseRevision: o.BaseRevision}
 	if o.IdempotencyKey != "" {
@@ -146,8 +147,9 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 	return json.Marshal(j)
 }
 
-// sendsValue and sendsBy are also true for a field that is set but does not fit the operation. So a
-// node refuses it, instead of executing something that the caller did not mean.
+// sendsValue reports whether the encoded operation includes the value. Like sendsBy, it is also
+// true if the field is set on an operation that does not take it. The node then rejects the
+// operation instead of executing something that the caller did not intend.
 func (o *BatchOperation) sendsValue() bool {
 	return o.Op == "put" || o.Op == "restore" || len(o.Value) > 0
 }
@@ -157,10 +159,11 @@ func (o *BatchOperation) sendsBy() bool { return o.Op == "increment" || o.By != 
 // batchFields are the names of batchOperationJSON's fields.
 var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "base_revision"}
 
-// UnmarshalJSON is the inverse of MarshalJSON. It refuses what could be meant otherwise than it
-// would be taken: fields that are unknown, spelt in another case, given twice or null, an empty
-// idempotency_key, and if_revision 0 (a condition must not become an unconditional write, nor one
-// value silently another), a put without a value, a value elsewhere. Errors name the field.
+// UnmarshalJSON is the inverse of MarshalJSON. It rejects ambiguous input, so that a conditional
+// write never silently becomes unconditional, and no value is silently replaced by another. These
+// are errors: fields that are unknown, in the wrong case, duplicated or null; an empty
+// idempotency_key; if_revision 0; a put without a value; and a value in an operation that takes
+// none. The error names the field.
 func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	var j batchOperationJSON
 	err := readObject(b, &j, batchFields[:])
@@ -223,7 +226,7 @@ func (j *batchOperationJSON) validate() error {
 	case j.Op == "restore" && (j.Revision == 0 || j.BaseRevision < j.Revision):
 		return errors.New("a restore needs revision, and a base_revision that is not below it")
 	case j.Op == "restore" && (j.IfAbsent || j.IfPresent || j.IfRevision != nil || j.IdempotencyKey != nil):
-		return errors.New("a restore takes no condition and no idempotency_key: it can be repeated without")
+		return errors.New("a restore takes no condition and no idempotency_key: it is safe to repeat without them")
 	case j.Op != "restore" && j.Revision+j.BaseRevision > 0:
 		return errors.New("only a restore takes revision and base_revision")
 	}
@@ -249,7 +252,7 @@ func (r *BatchResult) withoutValue() batchResultJSON {
 		TTL: r.TTL, ExpiresAt: deadlineField(r.ExpiresAt), Replayed: r.Replayed, Receipt: r.Receipt}
 }
 
-// MarshalJSON writes text where it can, base64 where it must.
+// MarshalJSON writes the value as text if it is valid UTF-8, and otherwise in base64.
 func (r BatchResult) MarshalJSON() ([]byte, error) {
 	j := r.withoutValue()
 	if r.HasValue {

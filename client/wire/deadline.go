@@ -25,8 +25,8 @@ func ParseDeadline(text string) (time.Time, error) {
 	return DeadlineAt(DeadlineMilliseconds(t)), nil
 }
 
-// CheckDeadline refuses times up to the start of 1970, which mostly come from a variable that was
-// never set, and after the year 9999. Other times in the past are valid.
+// CheckDeadline rejects times after the year 9999, and times up to the start of 1970, which usually
+// come from a variable that was never set. Other times in the past are valid.
 func CheckDeadline(t time.Time) error {
 	if t.Before(time.UnixMilli(1)) || !t.Before(time.UnixMilli(lastDeadline+1)) {
 		return fmt.Errorf("expires_at is %s: use a time after the start of 1970 and before the year 10000", FormatDeadline(t))
@@ -37,7 +37,8 @@ func CheckDeadline(t time.Time) error {
 // FormatDeadline returns a value of expires_at, such as 2030-01-31T18:00:00.25Z.
 func FormatDeadline(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.999Z") }
 
-// DeadlineAt converts ms since 1970 to a time in UTC, and 0 to the zero time: no deadline.
+// DeadlineAt converts ms since 1970 to a time in UTC. It converts 0, which means no deadline, to
+// the zero time.
 func DeadlineAt(milliseconds uint64) time.Time {
 	if milliseconds == 0 {
 		return time.Time{}
@@ -53,8 +54,9 @@ func DeadlineMilliseconds(t time.Time) uint64 {
 	return uint64(t.UnixMilli())
 }
 
-// TimeLeft is about how long a present key still lives: until its deadline by the local clock, at
-// least MinTTL. Without a deadline it is ttl, which is in ms.
+// TimeLeft estimates the time until an existing key expires. If the key has a deadline, the result
+// is the time until that deadline by the local clock, but at least MinTTL. Otherwise the result is
+// ttl, which is given in ms.
 func TimeLeft(ttl uint64, deadline time.Time) time.Duration {
 	if deadline.IsZero() {
 		return time.Duration(ttl) * time.Millisecond

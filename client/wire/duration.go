@@ -16,7 +16,8 @@ func ParseDuration(text string) (time.Duration, error) {
 		return time.ParseDuration(text)
 	}
 	asHours, errDays := time.ParseDuration(days + "h")
-	// One hour of each day is in here, so that the time package checks the syntax as a whole.
+	// Parse the whole text with "d" replaced by "h", so that the time package checks its syntax.
+	// This counts one hour of each day; the other 23 hours are added below.
 	withRest, errRest := time.ParseDuration(days + "h" + rest)
 	const otherHours = 23
 	if cmp.Or(errDays, errRest) != nil || strings.Trim(days, "+-.0123456789") != "" || asHours.Abs() > (math.MaxInt64-withRest.Abs())/otherHours {

@@ -5,17 +5,19 @@ import (
 	"fmt"
 )
 
-// Error is how an operation fails. Its outcome is that of its code in Codes: a code with NotApplied
-// is a proof.
+// Error is the error of a failed operation. Its outcome is the outcome that Codes lists for its
+// code. So use a code with the outcome NotApplied only if the operation certainly had no effect.
 type Error struct {
 	Code   Code
 	Detail string // what happened and what to do
-	Leader string // on CodeMisdirected: the node taken for the leader, "" if none is known
-	// MovedTo, on CodeSlotMoved, is the shard that has the key now. Moved lists all that it got of
-	// the key's slot, as in "101:128-255".
+	Leader string // with CodeMisdirected: the presumed leader, or "" if none is known
+	// MovedTo and Moved are set with CodeSlotMoved. MovedTo is the shard that now owns the key.
+	// Moved lists the buckets of the key's slot that this shard has received, such as
+	// "101:128-255".
 	MovedTo Shard
 	Moved   string
-	// RetryAfter is how many seconds the client should wait, if more than its code says.
+	// RetryAfter is the number of seconds that the client should wait. It is used only if it
+	// exceeds the RetryAfter of the code.
 	RetryAfter int
 }
 
@@ -27,8 +29,8 @@ func Errorf(code Code, format string, args ...any) *Error {
 // Invalid is Errorf with CodeInvalidRequest.
 func Invalid(format string, args ...any) *Error { return Errorf(CodeInvalidRequest, format, args...) }
 
-// AsError makes any error an *Error. One that is none gets CodeInternal, whose outcome is unknown:
-// the operation may have been applied.
+// AsError converts any error to an *Error. An error that does not wrap an *Error gets CodeInternal,
+// whose outcome is unknown, because the operation may have been applied.
 func AsError(err error) *Error {
 	var known *Error
 	if errors.As(err, &known) {
@@ -46,7 +48,7 @@ func (e *Error) Is(target error) bool {
 	return ok && other.Code == e.Code
 }
 
-// Outcome is what the error says of the operation.
+// Outcome returns the outcome of the failed operation.
 func (e *Error) Outcome() Outcome { return Codes[e.Code].Outcome }
 
 // Problem is the body of the reply that carries the error.

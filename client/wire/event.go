@@ -4,10 +4,11 @@ import "encoding/json"
 
 // Kinds of events of a watch, in the field "event" of server-sent events.
 const (
-	EventPut     = "put"     // the key was stored, or is there at the beginning
+	EventPut     = "put"     // the key was written, or existed when the watch started
 	EventDeleted = "deleted" // the key was deleted
 	EventExpired = "expired" // the key's time to live was over, or its deadline has passed
-	// EventReady: all that there was has been sent, and changes follow. Its data is {}.
+	// EventReady means that all existing keys have been sent, and only changes follow. Its data is
+	// {}.
 	EventReady = "ready"
 	EventEnd   = "end" // the stream ends; its data is a Problem that says why
 )
@@ -21,11 +22,11 @@ const PathWatch = "/v1/watch"
 // KeyEvent is the data of an event of a key.
 type KeyEvent struct {
 	Entry           // without a value after deleted and expired
-	HasValue bool   // put
-	Previous *Entry // the value before, if it was asked for; without the key
+	HasValue bool   // true for a put event
+	Previous *Entry // the previous value, if the watch asked for it; its Key is not set
 }
 
-// MarshalJSON writes text where it can, base64 where it must.
+// MarshalJSON writes keys and values as text if they are valid UTF-8, and otherwise in base64.
 func (e KeyEvent) MarshalJSON() ([]byte, error) {
 	j := struct {
 		entryJSON

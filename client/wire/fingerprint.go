@@ -22,7 +22,8 @@ func FingerprintOf(id string) ClusterFingerprint {
 	return ClusterFingerprint(base64.RawURLEncoding.EncodeToString([]byte{byte(sum >> 16), byte(sum >> 8), byte(sum)}))
 }
 
-// Matches reports whether both may be of the same cluster: an id that was not known matches any.
+// Matches reports whether the two fingerprints may belong to the same cluster. The fingerprint of
+// an unknown id matches any cluster.
 func (c ClusterFingerprint) Matches(other ClusterFingerprint) bool {
 	return c == other || c == unknownID || other == unknownID
 }

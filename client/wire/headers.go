@@ -10,27 +10,32 @@ const (
 	HeaderOutcome = "Kvorum-Outcome" // applied, not-applied or unknown
 	HeaderNode    = "Kvorum-Node"    // id of the replica that executed the operation
 	HeaderShard   = "Kvorum-Shard"   // bare decimal
-	// slot table epoch that the replica went by, decimal
+	// HeaderEpoch is the epoch of the slot table that the replica used, in decimal.
 	HeaderEpoch = "Kvorum-Epoch"
 	HeaderTerm  = "Kvorum-Term" // Raft term, decimal
-	// for a write the log index it was applied at, for a read the applied index it was served at,
-	// decimal
+	// HeaderIndex is the log index at which a write was applied, or the replica's applied index
+	// when it served a read, in decimal.
 	HeaderIndex = "Kvorum-Index"
-	// "linearizable; leader", "linearizable; follower", "bounded; follower", "stale; leader", ...
+	// HeaderConsistency says how a read was served: "linearizable; leader", "linearizable;
+	// follower", "bounded; follower", "stale; leader", and so on.
 	HeaderConsistency    = "Kvorum-Consistency"
-	HeaderCluster        = "Kvorum-Cluster"  // its id; in a request: no other may answer
+	HeaderCluster        = "Kvorum-Cluster"  // the cluster's id; if a request carries it, any other cluster refuses the request
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
-	// "true": first reply given again for a repeated Idempotency-Key
+	// HeaderReplayed is "true" if the reply is the stored reply to an earlier request with the same
+	// Idempotency-Key.
 	HeaderReplayed = "Kvorum-Replayed"
-	// how long the key still lives, in seconds with 3 decimals; only if it expires
+	// HeaderExpiresIn is the time until the key expires, in seconds with 3 decimals. It is absent
+	// if the key does not expire.
 	HeaderExpiresIn = "Kvorum-Expires-In"
-	// the deadline of the key, see FormatDeadline; only if it has one
+	// HeaderExpiresAt is the key's deadline (see FormatDeadline). It is absent if the key has no
+	// deadline.
 	HeaderExpiresAt = "Kvorum-Expires-At"
-	// taken over when given, made otherwise, echoed in the reply and the logs
+	// HeaderRequestID identifies a request in the reply and in the logs. The server generates an id
+	// if the request has none.
 	HeaderRequestID = "X-Request-Id"
 
-	// HeaderLeader names, on a reply 421 between nodes, the node that the sender takes for the
-	// leader. May be absent.
+	// HeaderLeader is used between nodes. In a 421 reply, it names the node that the sender
+	// believes to be the leader. It may be absent.
 	HeaderLeader = "Kvorum-Leader"
 )
 
@@ -38,23 +43,23 @@ const (
 // proves that the write was not applied there.
 const MaxRefusals = 3
 
-// MaxLineBytes bounds a line of a listing, a watch or a backup: a key and two values, with six
-// bytes of JSON for each of their bytes. It does not depend on a flag, which may have been higher
-// when a value was stored.
+// MaxLineBytes is the maximum length of a line of a listing, a watch or a backup. It allows for a
+// key and two values, where each byte may take six bytes in JSON. It does not depend on
+// --max-value-bytes, because that flag may have been higher when a value was stored.
 const MaxLineBytes = 6*(MaxKeyBytes+2*HighestMaxValueBytes) + 1<<12
 
-// Limits of the API. MaxValueBytes is the default of a flag, the others are fixed.
+// Limits of the API. MaxValueBytes is the default of --max-value-bytes. The other limits are fixed.
 const (
 	MaxKeyBytes            = 1024
 	MaxValueBytes          = 1 << 20
-	HighestMaxValueBytes   = 16 << 20 // that the flag may have
+	HighestMaxValueBytes   = 16 << 20 // the highest allowed --max-value-bytes
 	MaxIdempotencyKeyBytes = 255
 	MaxIdempotencyNumber   = 1<<40 - 1
 	MaxBatchOperations     = 10_000
 	MaxBatchBytes          = 16 << 20
 	MaxListLimit           = 100_000
 	DefaultListLimit       = 1_000
-	// of the time to live of a key
+	// MinTTL and MaxTTL limit the time to live of a key.
 	MinTTL = time.Millisecond
 	MaxTTL = 3650 * 24 * time.Hour
 )
@@ -65,5 +70,5 @@ type Consistency string
 const (
 	Linearizable Consistency = "linearizable" // the default
 	Bounded      Consistency = "bounded"      // needs max_stale, a duration such as 500ms
-	Stale        Consistency = "stale"        // what this replica has applied
+	Stale        Consistency = "stale"        // returns whatever the answering replica has applied so far
 )

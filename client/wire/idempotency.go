@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ErrIdempotencyKey says what an idempotency key is.
+// ErrIdempotencyKey is the error for an invalid idempotency key. Its text states the rules.
 var ErrIdempotencyKey = fmt.Errorf("an idempotency key is 1 to %d visible ASCII characters, without spaces and double quotes", MaxIdempotencyKeyBytes)
 
 // CheckIdempotencyKey refuses what cannot be an idempotency key.
@@ -22,9 +22,9 @@ func CheckIdempotencyKey(key string) error {
 	return nil
 }
 
-// ParseIdempotencyKey reads the value of the header Idempotency-Key. The draft of the IETF
-// (httpapi-idempotency-key-header) has the key in double quotes, most clients send it without: both
-// name the same key.
+// ParseIdempotencyKey parses the value of the Idempotency-Key header. The IETF draft
+// (httpapi-idempotency-key-header) puts the value in double quotes, but most clients send it
+// without quotes. Both forms name the same idempotency key.
 func ParseIdempotencyKey(value string) (string, error) {
 	key, quoted := value, false
 	if len(value) > 2 && value[0] == '"' && value[len(value)-1] == '"' {
@@ -35,7 +35,7 @@ func ParseIdempotencyKey(value string) (string, error) {
 		return "", errors.New("the Idempotency-Key is empty: give one of your own, or leave the header out")
 	case quoted && strings.Contains(key, `\`):
 		return "", errors.New(`a quoted Idempotency-Key takes no backslash: use another key`)
-	case !quoted && strings.Contains(key, ","): // a proxy may join two lines so
+	case !quoted && strings.Contains(key, ","): // a proxy may join two header lines with a comma
 		return "", errors.New("the Idempotency-Key has a comma, which separates two keys: send one; a key with a comma goes in double quotes")
 	}
 	return key, CheckIdempotencyKey(key)

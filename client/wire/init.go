@@ -4,5 +4,5 @@ package wire
 type InitReply struct {
 	Cluster string `json:"cluster"` // name
 	ID      string `json:"id"`
-	Created bool   `json:"created"` // false: it was there before this request
+	Created bool   `json:"created"` // false if the cluster existed before this request
 }

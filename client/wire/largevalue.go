@@ -7,15 +7,15 @@ import (
 	"unicode/utf8"
 )
 
-// LargeValue is the size in bytes from which on WriteTo is better than MarshalJSON, which needs up
-// to 13 times the value's size at once.
+// LargeValue is the value size in bytes from which callers should use WriteTo instead of
+// MarshalJSON. MarshalJSON temporarily needs up to 13 times the size of the value in memory.
 const LargeValue = 32 << 10
 
 // valuePiece is how much of a value is encoded at once, in bytes.
 const valuePiece = 8 << 10
 
-// WriteTo writes the entry as a line, the value piece by piece. It is the same JSON object as that
-// of MarshalJSON, with the value at the end.
+// WriteTo writes the entry as one line, encoding the value in small pieces. The result is the same
+// JSON object as MarshalJSON produces, except that the value comes last.
 func (e Entry) WriteTo(out io.Writer) (int64, error) {
 	j := e.withoutBytes()
 	j.Key, j.KeyBase64 = textOrBase64(e.Key)
@@ -51,7 +51,8 @@ func (e KeyEvent) WriteTo(out io.Writer) (int64, error) {
 	return counted.n, counted.err
 }
 
-// writeWithValue writes a line: the fields of an object that has some, and the value behind them.
+// writeWithValue writes one line with a JSON object that consists of fields, followed by the value.
+// fields must not encode to an empty object.
 func writeWithValue(out io.Writer, fields any, value []byte) (int64, error) {
 	counted := &countingWriter{out: out}
 	counted.beginObject(fields)
@@ -60,7 +61,8 @@ func writeWithValue(out io.Writer, fields any, value []byte) (int64, error) {
 	return counted.n, counted.err
 }
 
-// beginObject writes an object that has some fields, without its closing brace.
+// beginObject writes fields as a JSON object without the closing brace. The object must not be
+// empty.
 func (c *countingWriter) beginObject(fields any) {
 	start, err := json.Marshal(fields)
 	if err != nil {

@@ -6,9 +6,9 @@ const (
 	// CharsetUTF8 follows the media type of each reply that is text. Without it some clients guess,
 	// or assume Latin-1.
 	CharsetUTF8 = "; charset=utf-8"
-	// MediaTypeEvents is that of server-sent events: WHATWG, HTML Living Standard, 9.2.
+	// MediaTypeEvents is the media type of server-sent events (WHATWG HTML Living Standard, 9.2).
 	MediaTypeEvents = "text/event-stream"
-	// MediaTypeProblem is that of Problem.
+	// MediaTypeProblem is the media type of a Problem.
 	MediaTypeProblem = "application/problem+json"
 )
 

@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// readObject reads one JSON object into a struct whose fields have the names known. encoding/json
-// alone takes names in any case, of two fields of one name the last, and null for a field that is
-// not there: here these are errors, like names that are not known. For null is mostly a variable
-// that was never set, and without it a condition would be none.
+// readObject parses one JSON object into a struct, more strictly than encoding/json does. known
+// lists the allowed field names. It is an error if a field is unknown, is in the wrong case,
+// appears twice, or is null. A null usually comes from a variable that the caller forgot to set. If
+// null were treated as an absent field, a conditional write would silently become unconditional.
 func readObject(text []byte, into any, known []string) error {
 	if err := checkFields(text, known); err != nil {
 		return err
 	}
 	err := json.Unmarshal(text, into)
 	var wrong *json.UnmarshalTypeError
-	if errors.As(err, &wrong) && wrong.Field != "" { // said without Go's types
+	if errors.As(err, &wrong) && wrong.Field != "" { // reword the error so that it does not mention Go types
 		want := map[string]string{"string": "text in quotes", "bool": "true or false", "uint32": "a whole number from 0", "wire.Shard": "a whole number from 0", "uint64": "a whole number from 0", "int64": "a whole number"}[wrong.Type.String()]
 		if wrong.Type.Kind() == reflect.Slice {
 			want = "a list, [...]"
@@ -30,10 +30,10 @@ func readObject(text []byte, into any, known []string) error {
 	return err
 }
 
-// ParseEntry reads one line of an import file. Where Entry.UnmarshalJSON takes what a newer node
-// may send, it refuses what could be meant otherwise: unknown and doubled fields, a missing value,
-// and text that is not Unicode, which encoding/json would silently change into other text. A
-// revision is read and of no use.
+// ParseEntry parses one line of an import file. Entry.UnmarshalJSON is lenient, so that it accepts
+// what a newer node may send. ParseEntry instead rejects ambiguous input: unknown and duplicated
+// fields, a missing value, and invalid Unicode, which encoding/json would silently replace. A
+// revision is accepted, but an import does not use it.
 func ParseEntry(line []byte) (Entry, error) {
 	if !ValidText(line) {
 		return Entry{}, errors.New("not valid Unicode: give bytes that are not text as key_base64 and value_base64")
@@ -51,8 +51,8 @@ func ParseEntry(line []byte) (Entry, error) {
 	return j.entry()
 }
 
-// checkFields looks at the names of an object's own fields. Of a text that is no JSON it may find
-// fault with nothing.
+// checkFields checks the top-level fields of a JSON object as readObject describes. It does not
+// validate the syntax, so it may return nil for invalid JSON.
 func checkFields(text []byte, known []string) error {
 	var space [16]string
 	seen := space[:0]
@@ -104,7 +104,7 @@ func isNull(text []byte) bool {
 
 var errNoObject = errors.New("want one object, {...}")
 
-// stringEnd is the position behind the string that begins at i.
+// stringEnd returns the position after the closing quote of the JSON string that begins at i.
 func stringEnd(text []byte, i int) int {
 	for i++; i < len(text); i++ {
 		switch text[i] {
@@ -138,7 +138,7 @@ func checkField(quoted []byte, known, seen []string) (string, error) {
 	case slices.Contains(known, lower):
 		return "", fmt.Errorf("field %q is unknown: it is spelt %q", name, lower)
 	}
-	const most = 40 // bytes of a name that a message can bear
+	const most = 40 // the maximum number of bytes of the name to quote in the error
 	if len(name) > most {
 		name = name[:most] + "..."
 	}

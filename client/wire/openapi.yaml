@@ -15,11 +15,13 @@ info:
     A reply that one replica executed carries a receipt: the headers `Kvorum-Node` to `Kvorum-Consistency`. Listings and batches
     span shards: they carry `Kvorum-Outcome`, but no receipt.
 
-    Any request may carry the `Kvorum-Cluster` of an earlier reply. Another cluster then refuses it with 503 `wrong-cluster`.
+    To make sure that a request reaches the right cluster, send the `Kvorum-Cluster` header of an earlier reply with it.
+    Any other cluster refuses the request with 503 `wrong-cluster`.
 
-    No reply may be kept by a cache (`Cache-Control: no-store`). OPTIONS tells the methods of each path.
+    Replies must not be cached (`Cache-Control: no-store`). An OPTIONS request returns the methods that a path allows.
 
-    Failures are RFC 9457 problem bodies; `code` names the row of the table below, `detail` says what to do.
+    An error reply has an RFC 9457 problem body. Its `code` identifies the error (the schema `Problem` lists all codes),
+    and its `detail` says what to do.
   license:
     name: Apache-2.0
     url: https://www.apache.org/licenses/LICENSE-2.0
@@ -31,13 +33,13 @@ security:
   - basic: []
 tags:
   - name: keys
-    description: One key, or many in one request
+    description: Read and write keys, one at a time or many in one request
   - name: operations
-    description: What became of an unknown outcome
+    description: Look up the result of a write whose outcome is unknown
   - name: cluster
     description: The slot table, the shards and their replicas
   - name: tokens
-    description: Who may use the API
+    description: Access tokens, which control who may use the API
   - name: health
     description: For load balancers, orchestrators and monitoring
 paths:
@@ -75,7 +77,7 @@ paths:
             application/octet-stream:
               schema: {type: string, format: binary}
         '304':
-          description: The key is at a revision that If-None-Match names
+          description: The current revision of the key matches If-None-Match
           headers:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
@@ -91,7 +93,9 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '412':
-          description: The condition does not hold. The read was answered, so the outcome is applied. The problem's revision is the key's present one, absent when the key is
+          description: >-
+            The condition does not hold. The read was answered, so the outcome is applied. The field `revision` of the
+            problem is the current revision of the key, and is omitted if the key is absent
           headers: *receipt
           content: *problem
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -105,7 +109,7 @@ paths:
       parameters: *readParameters
       responses:
         '200':
-          description: The key is there
+          description: The key exists
           headers:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
@@ -115,7 +119,7 @@ paths:
               description: Length of the value in bytes
               schema: {type: integer, minimum: 0}
         '304':
-          description: The key is at the revision that If-None-Match names
+          description: The current revision of the key matches If-None-Match
           headers:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
@@ -139,14 +143,16 @@ paths:
       tags: [keys]
       summary: Store or replace a value
       description: |
-        Without a condition: store or replace. `If-None-Match: *`: create only. `If-Match: *`: update only.
-        `If-Match: "revision"`: compare-and-set. The key lives for `ttl` or until `expires_at`; without them it does not
-        expire, also if it did before.
+        Without a condition, PUT creates the key or replaces its value. With `If-None-Match: *` it only creates the key,
+        with `If-Match: *` it only updates an existing key, and with `If-Match: "revision"` it is a compare-and-set. The
+        key expires after `ttl` or at `expires_at`. If neither is given, the key does not expire, even if it had an
+        expiry before.
       parameters:
         - &timeToLive
           name: ttl
           in: query
-          description: 'How long the key lives from now on: a duration such as 30s, 10m, 24h or 7d, from 1ms to 3650 days'
+          description: >-
+            The time to live of the key, counted from now: a duration such as 30s, 10m, 24h or 7d, from 1ms to 3650 days
           schema: {type: string}
         - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
@@ -175,7 +181,9 @@ paths:
         '403': {$ref: '#/components/responses/Foreign'}
         '411': {$ref: '#/components/responses/LengthRequired'}
         '412': &unmet
-          description: The condition does not hold; nothing was changed. The problem's revision is the key's present one, absent when the key is
+          description: >-
+            The condition does not hold, and nothing was changed. The field `revision` of the problem is the current
+            revision of the key, and is omitted if the key is absent
           headers: &refused
             <<: *receipt
             Kvorum-Replayed: {$ref: '#/components/headers/Replayed'}
@@ -184,7 +192,7 @@ paths:
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '415': {$ref: '#/components/responses/NotSupported'}
         '422': &reused
-          description: The Idempotency-Key was used for another request
+          description: The Idempotency-Key was already used for a different request
           headers: *refused
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -226,15 +234,15 @@ paths:
     post:
       operationId: incrementKey
       tags: [keys]
-      summary: Add to the number that is the key's value
+      summary: Add to the integer that is stored in a key
       description: |
-        The value is a whole number of 64 bits in decimal digits. An absent key counts from 0. A present key keeps its expiry.
-        A repeat under the same `Idempotency-Key` adds nothing, and gets the first sum again.
+        The value must be a signed 64-bit integer in decimal notation. An absent key counts as 0. An existing key keeps
+        its expiry. Repeating the request with the same `Idempotency-Key` adds nothing and returns the original sum.
       parameters:
-        - {name: by, in: query, description: What to add; it may be negative, schema: {type: integer, format: int64, default: 1}}
+        - {name: by, in: query, description: 'The amount to add; it may be negative', schema: {type: integer, format: int64, default: 1}}
         - {name: min, in: query, description: 'Refuse the increment if the sum would be below this', schema: {type: integer, format: int64}}
-        - {name: max, in: query, description: 'Refuse the increment if the sum would be above this. Not less than min', schema: {type: integer, format: int64}}
-        - {name: ttl, in: query, description: 'How long the key lives, as for PUT, if this request creates it; else it has no effect', schema: {type: string}}
+        - {name: max, in: query, description: 'Refuse the increment if the sum would be above this. It must not be less than min', schema: {type: integer, format: int64}}
+        - {name: ttl, in: query, description: 'The time to live, as for PUT. It has an effect only if this request creates the key', schema: {type: string}}
         - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
@@ -278,10 +286,10 @@ paths:
     post:
       operationId: setExpiry
       tags: [keys]
-      summary: Change how long a key lives, without its value
+      summary: Change the expiry of a key without changing its value
       description: The key gets a new revision.
       parameters:
-        - {name: ttl, in: query, description: 'How long the key lives from now on, as for PUT; `none`: it does not expire. Give this or expires_at', schema: {type: string}}
+        - {name: ttl, in: query, description: 'The time to live, counted from now, as for PUT. `none` removes the expiry. Give either ttl or expires_at', schema: {type: string}}
         - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
@@ -309,13 +317,18 @@ paths:
     get:
       operationId: listKeys
       tags: [keys]
-      summary: List keys with their values, in the order of their bytes, across all shards
+      summary: List keys and their values from all shards, in byte order
       description: |
-        NDJSON: one `Entry` per line, then one `End`. A stream without `End` was cut. With `Accept: application/json`
-        the reply is one `Listing`: let a generated client send that header. The rows of one shard are of one moment; without `snapshot`,
-        different shards are read at different moments. When the limit cut the listing, `End` carries a `cursor` to go on with.
-        Where a client reads slowly while much is written, the nodes may have no memory for the old rows any more: then `End`
-        says `complete: false`, why, and has the `cursor` to go on with, from later moments.
+        The reply is NDJSON: one `Entry` per line, followed by one `End`. A stream without `End` was truncated. With
+        `Accept: application/json` the reply is a single `Listing` instead; generated clients should send that header.
+
+        The rows of each shard show that shard at a single moment. Unless `snapshot` is set, different shards are read
+        at different moments. If the listing stopped at `limit`, `End` has a `cursor` with which you can request the
+        next page.
+
+        If a client reads the reply slowly while many writes happen, the nodes may not have enough memory to keep the
+        old rows. In that case `End` has `complete: false`, the reason, and a `cursor`. A request with that cursor reads
+        the remaining rows at a later moment.
       parameters:
         - $ref: '#/components/parameters/RequestID'
         - name: prefix
@@ -324,27 +337,35 @@ paths:
           schema: {type: string}
         - name: start
           in: query
-          description: Only keys from this one on, also with reverse. A whole key, of at most 1025 bytes; not above end
+          description: >-
+            List only keys that are greater than or equal to this key, also with reverse. Give a whole key, including
+            the prefix, of at most 1025 bytes. It must not be greater than end
           schema: {type: string}
         - name: end
           in: query
-          description: Only keys below this one, also with reverse. A whole key, of at most 1025 bytes; empty means no bound
+          description: >-
+            List only keys that are less than this key, also with reverse. Give a whole key, including the prefix, of at
+            most 1025 bytes. Empty means no upper bound
           schema: {type: string}
         - name: reverse
           in: query
-          description: The greatest key first
+          description: List in descending order
           schema: {type: boolean, default: false}
         - name: keys_only
           in: query
-          description: Entries have no value
+          description: Omit the values
           schema: {type: boolean, default: false}
         - name: delimiter
           in: query
-          description: Keys that have these bytes (at most 1025) after the prefix come as one `CommonPrefix`, which counts as one row
+          description: >-
+            Keys that contain the delimiter after the prefix are grouped by the part up to and including the delimiter.
+            Each group is returned as one `CommonPrefix` and counts as one row. At most 1025 bytes
           schema: {type: string}
         - name: count
           in: query
-          description: No rows; `count` is the number of all keys of prefix, start and end. Not with limit, cursor, delimiter, reverse or keys_only
+          description: >-
+            Return no rows, but only the number of keys that match prefix, start and end, in the field `count`. Cannot
+            be combined with limit, cursor, delimiter, reverse or keys_only
           schema: {type: boolean, default: false}
         - name: snapshot
           in: query
@@ -355,11 +376,13 @@ paths:
           schema: {type: boolean, default: false}
         - name: limit
           in: query
-          description: Rows at most
+          description: The maximum number of rows
           schema: {type: integer, minimum: 1, maximum: 100000, default: 1000}
         - name: cursor
           in: query
-          description: The cursor of the last listing's End, with the same prefix, start, end, reverse and delimiter. Opaque; one that was cut or changed gets 400
+          description: >-
+            Continue a listing. Pass the cursor from the End of the previous page, with the same prefix, start, end,
+            reverse and delimiter. The cursor is opaque; a truncated or modified cursor gets 400
           schema: {type: string, minLength: 1}
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/MaxStale'
@@ -395,15 +418,15 @@ paths:
       tags: [keys]
       summary: Delete all keys that begin with a prefix
       description: |
-        This is not atomic: the keys are deleted in pieces, and other reads and writes come in between. Keys that are stored
-        meanwhile may be deleted or stay. After `complete: false`, or an outcome that is not known, the same request deletes
-        the rest.
+        The deletion is not atomic: the keys are deleted in chunks, and other reads and writes can run between the
+        chunks. Keys that are stored during the deletion may or may not be deleted. After `complete: false` or an
+        unknown outcome, repeat the request to delete the remaining keys.
       parameters:
         - $ref: '#/components/parameters/RequestID'
         - name: prefix
           in: query
           required: true
-          description: How the keys begin (percent-encoded), 1 to 1024 bytes
+          description: The prefix of the keys to delete (percent-encoded), 1 to 1024 bytes
           schema: {type: string, minLength: 1}
       responses:
         '200':
@@ -430,8 +453,9 @@ paths:
       tags: [keys]
       summary: Several operations that take effect together
       description: |
-        If all comparisons hold, `then` is executed, otherwise `else`, as a whole. The keys may be in any shards. Transactions
-        are strictly serializable. At most 128 comparisons and operations, 4 MiB.
+        If all comparisons hold, the operations in `then` are executed atomically; otherwise those in `else` are. The
+        keys may be in any shards. Transactions are strictly serializable. A request may have at most 128 comparisons
+        and operations, and a size of at most 4 MiB.
       parameters:
         - $ref: '#/components/parameters/RequestID'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -442,7 +466,7 @@ paths:
             schema: {$ref: '#/components/schemas/TransactionRequest'}
       responses:
         '200':
-          description: One of the lists was executed
+          description: 'Either `then` or `else` was executed'
           headers: *streamed
           content:
             application/json:
@@ -451,7 +475,9 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '409':
-          description: Other transactions hold some of the keys (`transaction-conflict`), or an increment is not possible; nothing was executed
+          description: >-
+            Other transactions have locked some of the keys (`transaction-conflict`), or an increment is not possible.
+            Nothing was executed
           headers: &failed
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
@@ -461,7 +487,7 @@ paths:
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/NotSupported'}
         '422':
-          description: The Idempotency-Key was used for another request
+          description: The Idempotency-Key was already used for a different request
           headers: *failed
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -473,24 +499,27 @@ paths:
     get:
       operationId: watchKeys
       tags: [keys]
-      summary: Changes of keys as they happen
+      summary: Stream the changes of keys as they happen
       description: |
-        Server-sent events: first a `put` for each present key, then `ready`, then each change of a key once and in order. Give
-        `key` or `prefix`. After a break, `Last-Event-ID` goes on where the stream was, at any node. A quiet stream gets a new
-        id now and then.
+        Give either `key` or `prefix`. The reply is a stream of server-sent events: first a `put` for each existing key,
+        then `ready`, and then every change of a key, exactly once and in order. After a disconnect, send the last event
+        id as `Last-Event-ID` to any node to resume the stream. A stream without changes still gets a new event id from
+        time to time.
 
-        The data of `put`, `deleted` and `expired` is a `KeyEvent`. The data of `ready` is `{}`. `end` says why the stream ends,
-        as a `Problem`: go on after the last id, or begin anew if its code is `watch-gap`.
+        The data of the events `put`, `deleted` and `expired` is a `KeyEvent`. The data of `ready` is `{}`. The data of
+        `end` is a `Problem` that says why the stream ends. After `end`, resume from the last event id, or start a new
+        watch if the code is `watch-gap`.
 
-        With `Accept: text/event-stream`, as `EventSource` sends it, the errors 429 and 5xx come with status 200 as an `end` event.
+        If the request has `Accept: text/event-stream`, which `EventSource` sends, the errors 429 and 5xx are delivered
+        as an `end` event with status 200.
       parameters:
         - $ref: '#/components/parameters/RequestID'
         - &watchedKey {name: key, in: query, description: Watch this key (percent-encoded), schema: {type: string, minLength: 1}}
-        - &watchedPrefix {name: prefix, in: query, description: Watch all keys that begin so (percent-encoded); empty for all, schema: {type: string}}
-        - {name: from, in: query, description: '`now`: without the present keys', schema: {type: string, enum: [state, now], default: state}}
-        - {name: previous, in: query, description: '`true`: with the values before', schema: {type: string, enum: ['true']}}
-        - {name: access_token, in: query, description: 'A token that can only read, for clients that cannot set headers', schema: {type: string}}
-        - {name: Last-Event-ID, in: header, description: The last id of a stream with the same key or prefix, schema: {type: string}}
+        - &watchedPrefix {name: prefix, in: query, description: 'Watch all keys with this prefix (percent-encoded). An empty prefix watches all keys', schema: {type: string}}
+        - {name: from, in: query, description: '`state` sends the existing keys first; `now` sends only changes from now on', schema: {type: string, enum: [state, now], default: state}}
+        - {name: previous, in: query, description: 'With `true`, events also contain the previous value of the key', schema: {type: string, enum: ['true']}}
+        - {name: access_token, in: query, description: 'A read-only token, for clients that cannot set headers', schema: {type: string}}
+        - {name: Last-Event-ID, in: header, description: 'Resume after this event id, which must come from a stream with the same key or prefix', schema: {type: string}}
       responses:
         '200':
           description: The events
@@ -505,7 +534,7 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '410':
-          description: The changes since Last-Event-ID are not kept. Begin anew without it
+          description: The changes since Last-Event-ID are no longer available. Start a new watch without that header
           headers: *events
           content: *problem
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -524,19 +553,22 @@ paths:
       tags: [keys]
       summary: Many independent operations in one request
       description: |
-        NDJSON in: one `BatchOperation` per line, at most 10000 of them and 16 MiB. NDJSON out: one `BatchResult` per operation,
-        in the order of the request, then one `End`; a stream without `End` was cut, and the missing writes are unknown.
-        Operations on one key take effect in order, and a get sees what those before it did to its key. There is neither order
-        nor atomicity among different keys. A bad line fails only itself. The header `Kvorum-Outcome: applied` says that the
-        batch was carried out; each operation has its own outcome.
+        The request is NDJSON with one `BatchOperation` per line, at most 10000 operations and 16 MiB. The reply is
+        NDJSON with one `BatchResult` per operation, in the order of the request, followed by one `End`. A stream
+        without `End` was truncated, and the writes without a result have an unknown outcome.
+
+        Operations on the same key take effect in order, and a get sees the earlier operations on its key. Operations on
+        different keys are neither ordered nor atomic. An invalid line does not affect the other lines. The header
+        `Kvorum-Outcome: applied` only says that the batch was processed; each operation has its own outcome.
       parameters:
         - name: auto
           in: query
           description: |
-            For client libraries: the operations are calls on one shard that were made at the same time. They have no order and
-            no `idempotency_number`. Each result has all that the reply to a single request has, and text may come as base64.
-            An operation that would delay the others gets `send-alone` and is not applied: send it as a single request.
-            So do all after the first 1,024.
+            For client libraries that combine concurrent calls to one shard into a batch. The operations are unordered
+            and cannot have an `idempotency_number`. Each result contains everything that the reply to a single request
+            would contain, and even valid UTF-8 may be returned as base64. An operation that would delay the others gets
+            `send-alone` and is not applied; send it as a single request. All operations after the first 1,024 also get
+            `send-alone`.
           schema: {type: boolean, default: false}
         - $ref: '#/components/parameters/RequestID'
       requestBody:
@@ -567,7 +599,7 @@ paths:
     get: &operation
       operationId: getOperation
       tags: [operations]
-      summary: What became of the first request under an Idempotency-Key
+      summary: Look up the result of the first request with an Idempotency-Key
       parameters:
         - name: idempotency-key
           in: path
@@ -575,14 +607,17 @@ paths:
           schema: {type: string, minLength: 1, maxLength: 255}
         - name: slot
           in: query
-          description: The slot of the key that the request was for, when the same Idempotency-Key was used in several slots
+          description: >-
+            The slot of the key that the request wrote. It is needed only if the same Idempotency-Key was used in
+            several slots
           schema: {type: integer, minimum: 0, maximum: 255}
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
           description: |
-            What the first request came to. Its outcome is in the body; the header's is that of this look-up, and so is the
-            receipt: it is that of the shard that knows the key. Without slot, all shards have answered
+            The result of the first request with this idempotency key. The outcome of that request is in the body.
+            `Kvorum-Outcome` and the receipt headers describe this lookup, and the receipt comes from the shard that
+            knows the idempotency key. If slot is not given, this reply means that all shards have answered
           headers: *receipt
           content:
             application/json:
@@ -591,7 +626,9 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '404':
-          description: No shard knows the key. This never means not-applied (so the outcome is unknown)
+          description: >-
+            No shard knows the idempotency key. This does not prove that the write was not applied, so the outcome is
+            unknown
           headers: *plain
           content: *problem
         '409':
@@ -604,7 +641,7 @@ paths:
     head:
       operationId: headOperation
       tags: [operations]
-      summary: The headers of the same
+      summary: The headers of the reply to GET
       parameters:
         - name: idempotency-key
           in: path
@@ -617,9 +654,10 @@ paths:
       tags: [cluster]
       summary: The state of all keys at one moment
       description: |
-        NDJSON: one `BackupHeader`, one `Entry` per key, in no order, then one `BackupEnd`. A backup without it was cut. Writes wait
-        for some milliseconds, at most a second, when it begins. Where it is read slowly while much is written, the nodes may have
-        no memory for the old values any more: then `BackupEnd` says `complete: false` and why.
+        The reply is NDJSON: one `BackupHeader`, one `Entry` per key in no particular order, and one `BackupEnd`. A
+        backup without `BackupEnd` was truncated. When a backup begins, writes wait for a few milliseconds, and at most
+        for a second. If a client reads the backup slowly while many writes happen, the nodes may not have enough memory
+        to keep the old values. In that case `BackupEnd` has `complete: false` and the reason.
       parameters:
         - name: partial
           in: query
@@ -647,16 +685,17 @@ paths:
       operationId: headBackup
       tags: [cluster]
       summary: Whether a backup can begin
-      responses: {'200': {description: It can, headers: *plain}, default: {$ref: '#/components/responses/NoBody'}}
+      responses: {'200': {description: 'A backup can begin', headers: *plain}, default: {$ref: '#/components/responses/NoBody'}}
   /v1/restore:
     post:
       operationId: prepareRestore
       tags: [cluster]
-      summary: Make an empty cluster ready for the keys of a backup
+      summary: Prepare an empty cluster for restoring a backup
       description: |
-        Afterwards `POST /v1/batch` takes operations `restore` with the same `base_revision`, until the first other write to the
-        shard of the key. Later writes get revisions above `base_revision`. It can be repeated, also with a number that is higher
-        by a multiple of 2^20. Restore the access tokens last, with `POST /v1/tokens`.
+        After this call, `POST /v1/batch` accepts `restore` operations with the same `base_revision`. A shard accepts
+        them until it gets its first write of any other kind. Later writes get revisions above `base_revision`. You can
+        repeat this call with the same `base_revision`, or with one that is higher by a multiple of 2^20. Restore the
+        access tokens last, with `POST /v1/tokens`.
       parameters:
         - $ref: '#/components/parameters/RequestID'
       requestBody:
@@ -666,7 +705,7 @@ paths:
             schema: {$ref: '#/components/schemas/RestoreRequest'}
       responses:
         '200':
-          description: The cluster is ready for them
+          description: The cluster is ready for restore operations
           headers: *plain
           content:
             application/json:
@@ -690,12 +729,12 @@ paths:
     get:
       operationId: getCluster
       tags: [cluster]
-      summary: The slot table, and what every replica says of itself
+      summary: The slot table and the status that each replica reports
       parameters:
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: As the answering node sees it now
+          description: The current state of the cluster, as the answering node sees it
           headers: *plain
           content:
             application/json:
@@ -708,14 +747,15 @@ paths:
     head:
       operationId: headCluster
       tags: [cluster]
-      summary: The headers of the same
+      summary: The headers of the reply to GET
       responses: {'200': {description: As for GET, headers: *plain}, default: {$ref: '#/components/responses/NoBody'}}
   /v1/cluster/table:
     get:
       operationId: getTable
       tags: [cluster]
-      summary: The slot table that the answering node goes by
-      description: A hint that may lag behind a little. Version 0 means that the node has not seen the cluster's table yet.
+      summary: The slot table that the answering node uses
+      description: >-
+        The table may be slightly out of date. Version 0 means that the node has not seen the cluster's table yet.
       parameters:
         - $ref: '#/components/parameters/RequestID'
       responses:
@@ -733,13 +773,13 @@ paths:
     head:
       operationId: headTable
       tags: [cluster]
-      summary: The headers of the same
+      summary: The headers of the reply to GET
       responses: {'200': {description: As for GET, headers: *plain}, default: {$ref: '#/components/responses/NoBody'}}
   /v1/cluster/shards/{shard}/transfer-leader:
     post:
       operationId: transferLeader
       tags: [cluster]
-      summary: Hand a shard's leadership over
+      summary: Transfer the leadership of a shard to another replica
       parameters:
         - $ref: '#/components/parameters/Shard'
         - $ref: '#/components/parameters/RequestID'
@@ -750,7 +790,7 @@ paths:
             schema: {$ref: '#/components/schemas/TransferRequest'}
       responses:
         '200':
-          description: Who leads now
+          description: The previous and the new leader
           headers: *plain
           content:
             application/json:
@@ -760,7 +800,7 @@ paths:
         '403': {$ref: '#/components/responses/Foreign'}
         '404': {$ref: '#/components/responses/NoSuchShard'}
         '409':
-          description: The node named is no member of the shard, or is not fit to lead
+          description: The named node is not a member of the shard, or cannot lead it at the moment
           headers: *plain
           content: *problem
         '413': {$ref: '#/components/responses/TooLarge'}
@@ -772,12 +812,13 @@ paths:
     get:
       operationId: getFindings
       tags: [cluster]
-      summary: What is wrong with the cluster, and what helps
+      summary: Problems of the cluster, and the commands that fix them
       parameters:
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: The findings, which may be half a second old. None means that all is well
+          description: >-
+            The findings, which may be up to half a second old. An empty list means that the cluster is healthy
           headers: *plain
           content:
             application/json:
@@ -792,12 +833,13 @@ paths:
     get:
       operationId: getPlan
       tags: [cluster]
-      summary: How replicas and leaders are about to move between nodes
+      summary: The planned moves of replicas and leaders between nodes
       parameters:
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: Nodes and shards as they are, and the next steps. These are taken by themselves
+          description: >-
+            The current state of nodes and shards, and the next steps. The cluster carries out the steps automatically
           headers: *plain
           content:
             application/json:
@@ -817,21 +859,23 @@ paths:
         - name: by
           in: query
           description: |
-            The new shard gets about half of the data, or half of the reads and writes, which are counted for about a second.
-            Without it the shard of a slot stays `slot % number of shards` as long as the cluster follows this rule;
-            otherwise the new shard gets half of the buckets of each slot.
+            With `size`, the new shard gets about half of the data. With `load`, it gets about half of the reads and
+            writes, which are sampled for about a second. Without this parameter, a cluster in which the shard of each
+            slot is `slot % number of shards` keeps to that rule; in any other cluster the new shard gets half of the
+            buckets of each slot.
           schema: {type: string, enum: [size, load]}
         - name: slots
           in: query
           description: |
-            Split only if exactly these slots would go to the new shard. `3,9-11,101:0-127` is four slots and 128 buckets of slot 101.
-            Then a repeated request does not split the shard again.
+            Split only if exactly these slots would move to the new shard, so that repeating the request does not split
+            the shard a second time. For example, `3,9-11,101:0-127` means four whole slots and 128 buckets of slot 101.
           schema: {type: string}
         - $ref: '#/components/parameters/Shard'
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: The split has begun and goes on by itself. The table lists it until it is finished
+          description: >-
+            The split has begun and continues automatically. The slot table lists the split until it is finished
           headers: *plain
           content:
             application/json:
@@ -844,7 +888,9 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: The split would not help, another split of the shard is not finished, there are 256 shards, or other slots would leave it
+          description: >-
+            The split would not help, another split of the shard is not finished, there are already 256 shards, or the
+            slots that would move differ from the parameter slots
           headers: *plain
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -855,8 +901,10 @@ paths:
     post:
       operationId: initCluster
       tags: [cluster]
-      summary: Create the cluster of nodes that were started with --join
-      description: Creates one only if all nodes of --join answer and none belongs to a cluster. It is safe to repeat.
+      summary: Create a cluster from nodes that were started with --join
+      description: >-
+        A cluster is created only if all nodes in --join answer and none of them belongs to a cluster. The request is
+        safe to repeat.
       parameters:
         - $ref: '#/components/parameters/RequestID'
       responses:
@@ -877,7 +925,7 @@ paths:
     post:
       operationId: changeSettings
       tags: [cluster]
-      summary: Change settings of the cluster. Those that are left out stay as they are
+      summary: Change settings of the cluster. Omitted settings keep their values
       parameters:
         - $ref: '#/components/parameters/RequestID'
       requestBody:
@@ -887,7 +935,8 @@ paths:
             schema: {$ref: '#/components/schemas/Settings'}
       responses:
         '200':
-          description: All settings. Replicas and leaders move by themselves. The plan shows what is left
+          description: >-
+            All settings. Replicas and leaders move automatically, and `GET /v1/cluster/plan` shows the remaining steps
           headers: *plain
           content:
             application/json:
@@ -896,7 +945,7 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '409':
-          description: No node that can lead is in the zone
+          description: The zone in leader_zone has no node that can lead
           headers: *plain
           content: *problem
         '413': {$ref: '#/components/responses/TooLarge'}
@@ -908,7 +957,7 @@ paths:
     post:
       operationId: drainNode
       tags: [cluster]
-      summary: Move the replicas and leaders of a node to others
+      summary: Move the replicas and leaders of a node to other nodes
       parameters:
         - $ref: '#/components/parameters/NodeName'
         - $ref: '#/components/parameters/RequestID'
@@ -919,7 +968,8 @@ paths:
             schema: {$ref: '#/components/schemas/DrainRequest'}
       responses:
         '200':
-          description: They move by themselves. The plan shows what is left
+          description: >-
+            The node. Its replicas and leaders move automatically, and `GET /v1/cluster/plan` shows the remaining steps
           headers: *plain
           content:
             application/json:
@@ -932,7 +982,7 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: A replica has nowhere to go
+          description: No other node can take over one of the replicas
           headers: *plain
           content: *problem
         '413': {$ref: '#/components/responses/TooLarge'}
@@ -944,13 +994,13 @@ paths:
     delete:
       operationId: removeNode
       tags: [cluster]
-      summary: Remove a node from the cluster for good
+      summary: Remove a node from the cluster permanently
       parameters:
         - $ref: '#/components/parameters/NodeName'
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: It is removed. With an empty data directory it can join again
+          description: The node was removed. It can join again with an empty data directory
           headers: *plain
           content:
             application/json:
@@ -980,7 +1030,7 @@ paths:
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: The log index that each replica's snapshot stands at. At least one replica took one
+          description: The log index of each replica's snapshot. At least one replica wrote a snapshot
           headers: *plain
           content:
             application/json:
@@ -997,10 +1047,10 @@ paths:
     get:
       operationId: listTokens
       tags: [tokens]
-      summary: The tokens that there are, without their secret parts
+      summary: List the tokens, without their secrets
       responses:
         '200':
-          description: All tokens, by name
+          description: All tokens, sorted by name
           headers: *plain
           content:
             application/json:
@@ -1020,7 +1070,7 @@ paths:
             schema: {$ref: '#/components/schemas/CreateToken'}
       responses:
         '200':
-          description: The token. Nobody can ask for it again
+          description: The new token. Its secret cannot be retrieved again
           headers: *plain
           content:
             application/json:
@@ -1029,7 +1079,7 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '409':
-          description: There is a token of this name, or there are too many
+          description: A token with this name already exists, or there are too many tokens
           headers: *plain
           content: *problem
         '413': {$ref: '#/components/responses/TooLarge'}
@@ -1042,12 +1092,12 @@ paths:
     delete:
       operationId: revokeToken
       tags: [tokens]
-      summary: Make a token invalid for good
+      summary: Revoke a token permanently
       parameters:
         - name: token
           in: path
           required: true
-          description: Its name
+          description: The name of the token
           schema: {type: string}
       responses:
         '200':
@@ -1073,7 +1123,7 @@ paths:
       summary: The process answers
       responses: &healthResponses
         '200':
-          description: It passes
+          description: The check passes
           headers: *plain
           content:
             application/json:
@@ -1086,7 +1136,7 @@ paths:
       tags: [health]
       summary: The process answers
       responses: &healthHeadResponses
-        '200': {description: It passes, headers: *plain}
+        '200': {description: 'The check passes', headers: *plain}
         '401': {$ref: '#/components/responses/NoBody'}
         '403': {$ref: '#/components/responses/NoBody'}
         '503': {$ref: '#/components/responses/NoBodyRetry'}
@@ -1094,16 +1144,17 @@ paths:
     get:
       operationId: ready
       tags: [health]
-      summary: The node may be sent requests
+      summary: The node is ready for requests
       description: |
-        It reaches a shard that has a majority, its certificates are valid, and it accepts tokens. A node has also caught up once
-        since its start, has a healthy disk, and is not shutting down. Elections do not count. Nor do shards without a majority,
+        The check passes if the server can reach a shard that has a majority, has valid certificates, and can accept
+        tokens. A node, unlike a router, must also have caught up at least once since it started, have a healthy disk,
+        and not be shutting down. An election does not make the check fail. Neither do other shards without a majority,
         except in the first 5 s after the start.
       responses: *healthResponses
     head:
       operationId: headReady
       tags: [health]
-      summary: The node may be sent requests
+      summary: The node is ready for requests
       responses: *healthHeadResponses
   /v1/health/replicated:
     get:
@@ -1111,9 +1162,10 @@ paths:
       tags: [health]
       summary: No shard waits for a voting replica on this node
       description: |
-        A node that has lost its data is ready at once, because it forwards requests. This check fails until it has its votes
-        again, or other nodes have them. Ask it after a start, before you stop the next node. Routers and non-voting nodes pass
-        when they know the cluster.
+        A node that has lost its data passes the ready check at once, because it can forward requests. This check fails
+        until the node's replicas vote again or have been replaced by voters on other nodes. After you start a node,
+        wait for this check before you stop the next node. Routers and non-voting nodes pass as soon as they know the
+        cluster.
       responses: *healthResponses
     head:
       operationId: headReplicated
@@ -1137,7 +1189,7 @@ paths:
     get:
       operationId: openapi
       tags: [health]
-      summary: This description
+      summary: This OpenAPI document
       responses:
         '200':
           description: OpenAPI 3 in YAML
@@ -1151,7 +1203,7 @@ paths:
     head:
       operationId: headOpenapi
       tags: [health]
-      summary: The headers of the same
+      summary: The headers of the reply to GET
       responses: {'200': {description: As for GET, headers: *plain}, default: {$ref: '#/components/responses/NoBody'}}
   /metrics:
     get:
@@ -1171,27 +1223,28 @@ paths:
     head:
       operationId: headMetrics
       tags: [health]
-      summary: The headers of the same
+      summary: The headers of the reply to GET
       responses: {'200': {description: As for GET, headers: *plain}, default: {$ref: '#/components/responses/NoBody'}}
 components:
   securitySchemes:
-    bearer: {type: http, scheme: bearer, description: A token of `kvorum token create`}
-    basic: {type: http, scheme: basic, description: The token is the password; the user name does not count}
+    bearer: {type: http, scheme: bearer, description: 'A token created with `kvorum token create`'}
+    basic: {type: http, scheme: basic, description: 'The token is the password; the user name is ignored'}
   parameters:
     Deadline:
       name: expires_at
       in: query
       description: |
-        In place of `ttl`: the key is absent from this time on, by the wall clock of its shard's leader. RFC 3339, such as
-        2030-01-31T18:00:00Z, rounded down to whole ms. If it has passed, the write is applied and the key expires at once.
+        An alternative to `ttl`: the key is absent from this time on, according to the wall clock of its shard's leader.
+        The format is RFC 3339, such as 2030-01-31T18:00:00Z, and the time is rounded down to whole milliseconds. If the
+        time has already passed, the write is applied and the key expires at once.
       schema: {type: string, format: date-time}
     Key:
       name: key
       in: path
       required: true
       description: |
-        1 to 1024 bytes, any bytes, percent-encoded. The key is everything after `/v1/kv/`, decoded: slashes, dots and empty
-        segments are part of it, nothing is cleaned or redirected.
+        1 to 1024 arbitrary bytes, percent-encoded. The key is everything after `/v1/kv/`, after decoding. Slashes, dots
+        and empty segments are part of the key; the server neither normalizes the path nor redirects.
       schema: {type: string, minLength: 1}
     NodeName:
       name: node
@@ -1208,23 +1261,28 @@ components:
       name: consistency
       in: query
       description: |
-        `linearizable`: sees all writes acknowledged before the read began. `bounded`: sees all acknowledged longer ago than
-        max_stale. `stale`: what the replica has applied.
+        A `linearizable` read sees all writes that were acknowledged before the read began. A `bounded` read sees all
+        writes that were acknowledged more than max_stale ago. A `stale` read sees whatever the answering replica has
+        applied.
       schema: {type: string, enum: [linearizable, bounded, stale], default: linearizable}
     MaxStale:
       name: max_stale
       in: query
-      description: With consistency=bounded only, and needed there. A duration such as 500ms or 2s
+      description: 'A duration such as 500ms or 2s. It is required with consistency=bounded, and not allowed otherwise'
       schema: {type: string}
     ReadIfMatch:
       name: If-Match
       in: header
-      description: '`*`: 412 unless the key is there. Quoted revisions: 412 unless it is at one of them'
+      description: >-
+        With `*`, the reply is 412 unless the key exists. With a list of quoted revisions, the reply is 412 unless the
+        key has one of these revisions
       schema: {type: string}
     ReadIfNoneMatch:
       name: If-None-Match
       in: header
-      description: '`*`: 304 if the key is there. Quoted revisions, also weak ones (W/): 304 if it is at one of them'
+      description: >-
+        With `*`, the reply is 304 if the key exists. With a list of quoted revisions, which may be weak (W/), the reply
+        is 304 if the key has one of these revisions
       schema: {type: string}
     IfMatch:
       name: If-Match
@@ -1240,24 +1298,28 @@ components:
       name: Idempotency-Key
       in: header
       description: |
-        1 to 255 visible ASCII characters without double quotes, sent with quotes around them or without.
-        A repeat of the same request gets the first reply again, and
-        is not executed again; another request under the same key gets 422. Remembered for at least 10 minutes while a shard gets
-        fewer than some 750,000 single and 300,000 batched writes under new keys in that time (with 64 MiB for them, the default
-        of nodes with 1 GiB of memory or more; smaller nodes have less), and for at least 2 minutes whatever it gets. A write that finds no capacity gets 429, and was not executed. The capacity is
-        shared out so that a flood of such writes leaves some for the others.
+        1 to 255 visible ASCII characters other than the double quote. The whole value may be enclosed in double quotes.
+        Repeating a request with the same idempotency key returns the first reply and does not execute the request
+        again. A different request with the same idempotency key gets 422.
+
+        A shard always remembers an idempotency key for at least 2 minutes. It remembers it for at least 10 minutes if
+        it gets fewer than about 750,000 single writes and 300,000 batched writes with new idempotency keys in that
+        time. These numbers assume 64 MiB for idempotency keys, which is the default on nodes with at least 1 GiB of
+        memory; smaller nodes have less. If there is no room for its idempotency key, a write gets 429 and is not
+        executed. The room is divided so that a flood of writes with idempotency keys leaves some room for other writes.
       schema: {type: string, minLength: 1, maxLength: 255}
     RequestID:
       name: X-Request-Id
       in: header
-      description: Taken over into the reply and the logs if it is 1 to 128 visible ASCII characters
+      description: >-
+        An id for the request. The reply and the logs show it if it consists of 1 to 128 visible ASCII characters
       schema: {type: string}
   headers:
     Cluster:
-      description: The id of the cluster, once the server has one
+      description: The id of the cluster. Omitted until the server knows it
       schema: {type: string}
     Outcome:
-      description: What became of the request
+      description: Whether the request took effect
       required: true
       schema: {type: string, enum: [applied, not-applied, unknown]}
     RequestID:
@@ -1273,7 +1335,7 @@ components:
       required: true
       schema: {type: integer, minimum: 0}
     Epoch:
-      description: Epoch of the slot table that the replica went by
+      description: Epoch of the slot table that the replica used
       required: true
       schema: {type: integer, minimum: 1}
     Term:
@@ -1281,11 +1343,13 @@ components:
       required: true
       schema: {type: integer, minimum: 1}
     Index:
-      description: Of a write the log index that it was applied at; of a read, and of a write that changed nothing, the applied index that it was answered at
+      description: >-
+        For a write, the log index at which it was applied. For a read, or a write that changed nothing, the applied
+        index of the replica when it answered
       required: true
       schema: {type: integer, minimum: 1}
     Consistency:
-      description: What the replica really did, and as what
+      description: The consistency that the replica actually provided, and the role of the replica
       required: true
       schema: {type: string, pattern: '^(linearizable|bounded|stale); (leader|follower)$'}
     ETag:
@@ -1293,19 +1357,22 @@ components:
       required: true
       schema: {type: string, pattern: '^"[1-9][0-9]*"$'}
     ExpiresAt:
-      description: 'The deadline of the key, in UTC. Only if it has one, and not in a reply that is given again'
+      description: The expires_at of the key, in UTC. Omitted if the key has none, and in a replayed reply
       required: false
       schema: {type: string, format: date-time}
     ExpiresIn:
-      description: 'How long the key still lives, in seconds. Only if it expires, and not in a reply that is given again'
+      description: >-
+        The remaining lifetime of the key, in seconds. Omitted if the key does not expire, and in a replayed reply
       required: false
       schema: {type: string, pattern: '^[0-9]+\.[0-9]{3}$'}
     Replayed:
-      description: 'The reply is the first one of a repeated Idempotency-Key: nothing was executed now'
+      description: >-
+        The Idempotency-Key was seen before, and this is the stored reply to the first request. Nothing was executed
+        this time
       required: false
       schema: {type: string, enum: ['true']}
     RetryAfter:
-      description: Seconds
+      description: How many seconds to wait before retrying
       required: true
       schema: {type: integer, minimum: 1}
   responses:
@@ -1318,23 +1385,23 @@ components:
       headers: *plain
       content: *problem
     TokenNeeded:
-      description: The request has no valid token, and clients without one may not do this
+      description: The request needs a valid token and does not have one
       headers:
         <<: *plain
         WWW-Authenticate: {schema: {type: string}, description: Bearer and Basic}
       content: *problem
     Foreign:
       description: |
-        The token does not allow this. Or the request comes from a web page of another origin, or is addressed to a name that
-        the server does not answer under: see --allowed-hosts
+        The token does not allow this request, the request comes from a web page of another origin, or it is addressed
+        to a host name that the server does not accept. For the last two cases, see --allowed-hosts
       headers: *plain
       content: *problem
     LengthRequired:
-      description: A request of HTTP/1.0 does not say how long its body is
+      description: An HTTP/1.0 request has no Content-Length
       headers: *plain
       content: *problem
     NotSupported:
-      description: The body is compressed (Content-Encoding) or a form of several parts. Nothing was stored
+      description: The body is compressed (Content-Encoding) or is a multipart form. Nothing was stored
       headers: *plain
       content: *problem
     TooLarge:
@@ -1346,7 +1413,9 @@ components:
       headers: *plain
       content: *problem
     Overloaded:
-      description: Too much in flight (shed at once; nothing was done), or too many recent writes under an Idempotency-Key
+      description: >-
+        Too many requests are in flight, or there were too many recent writes with an Idempotency-Key. This attempt had
+        no effect
       headers: &retry
         <<: *plain
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
@@ -1356,7 +1425,9 @@ components:
       headers: *plain
       content: *problem
     Unavailable:
-      description: No leader, not ready, shutting down, or a read that could not be confirmed. Nothing was done
+      description: >-
+        The shard has no leader, the node is not ready or is shutting down, or a read could not be confirmed. This
+        attempt had no effect
       headers: *retry
       content: *problem
     Unknown:
@@ -1364,7 +1435,7 @@ components:
       headers: *plain
       content: *problem
     Full:
-      description: The disk is full or the memory quota is used up. Nothing was done
+      description: The disk is full or the memory quota is used up. This attempt had no effect
       headers: *plain
       content: *problem
     NoBody:
@@ -1432,11 +1503,13 @@ components:
             - token-needed
             - not-allowed
         outcome: {$ref: '#/components/schemas/Outcome'}
-        revision: {type: integer, minimum: 1, description: 'On precondition-failed: the present revision of the key; left out when the key is absent'}
+        revision: {type: integer, minimum: 1, description: 'With precondition-failed, the current revision of the key. Omitted if the key is absent'}
         request_id: {type: string}
     Entry:
       type: object
-      description: Key and value stand in key and value when they are valid UTF-8, else in base64 in the other field
+      description: >-
+        A key that is valid UTF-8 is in `key`; any other key is in `key_base64`. The same holds for `value` and
+        `value_base64`
       additionalProperties: false
       required: [revision]
       properties:
@@ -1445,11 +1518,13 @@ components:
         value: {type: string}
         value_base64: {type: string, format: byte}
         revision: {type: integer, minimum: 1}
-        ttl_ms: {type: integer, minimum: 1, description: 'How long the key still lives, in ms, if it has a time to live'}
-        expires_at: {type: string, format: date-time, description: 'The deadline of the key, if it has one'}
+        ttl_ms: {type: integer, minimum: 1, description: 'The remaining time to live in milliseconds, if the key has a time to live'}
+        expires_at: {type: string, format: date-time, description: 'The time at which the key expires, if it was stored with expires_at'}
     CommonPrefix:
       type: object
-      description: Stands for all keys that begin so. It ends with the delimiter, and is in base64 if it is not valid UTF-8
+      description: >-
+        Represents all keys that begin with this prefix. The prefix ends with the delimiter. It is in `prefix_base64` if
+        it is not valid UTF-8
       additionalProperties: false
       minProperties: 1
       properties:
@@ -1473,7 +1548,9 @@ components:
         problem: {$ref: '#/components/schemas/Problem'}
     KeyEvent:
       type: object
-      description: 'An Entry. Without a value the key is gone'
+      description: >-
+        A change of a key, with the fields of an Entry. An event without a value means that the key was deleted or has
+        expired
       additionalProperties: false
       required: [revision]
       properties:
@@ -1490,7 +1567,7 @@ components:
       additionalProperties: false
       required: [deleted, complete]
       properties:
-        deleted: {type: integer, minimum: 0, description: Keys that were deleted; after an outcome that is not known there may be more}
+        deleted: {type: integer, minimum: 0, description: 'The number of deleted keys. If a part of the deletion had an unknown outcome, more keys may have been deleted'}
         complete: {type: boolean}
         problem: {$ref: '#/components/schemas/Problem'}
     End:
@@ -1505,8 +1582,9 @@ components:
     BatchOperation:
       type: object
       description: |
-        Give key or key_base64; for a put or restore, value or value_base64. At most one condition. Fields are spelt as here and given once:
-        a line with another field, another case, a field twice or a null gets 400, which names it
+        Give key or key_base64. For a put or restore, also give value or value_base64. An operation may have at most one
+        condition. Field names are case-sensitive. A line with an unknown field, a duplicate field or a null gets 400,
+        and the error names the field
       additionalProperties: false
       required: [op]
       properties:
@@ -1523,9 +1601,10 @@ components:
           minimum: 1
           maximum: 315360000000
           description: |
-            How long the key lives, in ms: for put and expiry; for increment if it creates the key. Without this and expires_at
-            the key does not expire, so an expiry without both removes the present one
-        expires_at: {type: string, format: date-time, description: 'A deadline in place of ttl_ms, as for PUT'}
+            The time to live in milliseconds. It applies to put and expiry, and to an increment that creates the key. If
+            neither ttl_ms nor expires_at is given, the key does not expire, so an expiry operation without these fields
+            removes the current expiry
+        expires_at: {type: string, format: date-time, description: 'An absolute expiry time instead of ttl_ms, as for PUT'}
         by: {type: integer, format: int64, default: 1, description: 'Increment only: what to add'}
         min: {type: integer, format: int64, description: 'Increment only: a lower sum is refused with number-out-of-range'}
         max: {type: integer, format: int64, description: 'Increment only: a higher sum is refused with number-out-of-range'}
@@ -1535,13 +1614,16 @@ components:
           minimum: 1
           maximum: 1099511627775
           description: |
-            For long streams of writes: they share one idempotency_key, each with a higher number than the one before, and the shard
-            remembers the last number only, in each slot, so they never run out of capacity. Send the next batch under that key when each
-            write of the one before was executed or refused for good. A write whose number is below the last gets 409
-            idempotency-number-passed: it was executed earlier, if they were sent in order. One whose predecessor in the batch was
-            not executed gets 409 idempotency-number-gap: send both again
-        revision: {type: integer, minimum: 1, description: 'Restore only: that of the key in the backup'}
-        base_revision: {type: integer, minimum: 1, description: 'Restore only: as in POST /v1/restore before'}
+            A sequence number for long streams of writes. All writes of the stream use the same idempotency_key, and
+            each write has a higher number than the previous one. The shard remembers only the last number in each slot,
+            so the stream never runs out of room for idempotency keys. Send the next batch with this idempotency key
+            only after every write of the previous batch was executed or permanently refused.
+
+            A write whose number is lower than the last executed number gets 409 idempotency-number-passed. If the
+            writes were sent in order, this means that the write was executed earlier. A write whose predecessor in the
+            batch was not executed gets 409 idempotency-number-gap; send both writes again
+        revision: {type: integer, minimum: 1, description: 'Restore only: the revision that the key has in the backup'}
+        base_revision: {type: integer, minimum: 1, description: 'Restore only: the base_revision that was sent to POST /v1/restore'}
     TransactionRequest:
       type: object
       additionalProperties: false
@@ -1551,14 +1633,15 @@ components:
           items: {$ref: '#/components/schemas/Comparison'}
         then: &operations
           type: array
-          description: 'Operations without conditions and without idempotency_key; each key once'
+          description: >-
+            These operations cannot have conditions or an idempotency_key. Each key may appear only once in the list
           items: {$ref: '#/components/schemas/BatchOperation'}
         else: *operations
     Comparison:
       type: object
       description: |
-        A key, and one of absent, present, revision, value, greater and less. For greater and less an absent key counts as 0.
-        Neither holds for a value that is not a whole number of 64 bits.
+        Give a key and exactly one of absent, present, revision, value, greater and less. For greater and less, an
+        absent key counts as 0, and the comparison is false if the value is not a 64-bit integer.
       additionalProperties: false
       properties:
         key: {type: string}
@@ -1568,28 +1651,28 @@ components:
         revision: {type: integer, minimum: 1}
         value: {type: string}
         value_base64: {type: string, format: byte}
-        greater: {type: integer, format: int64, description: The number in the key is above this one}
-        less: {type: integer, format: int64, description: The number in the key is below this one}
+        greater: {type: integer, format: int64, description: 'Holds if the integer stored in the key is greater than this number'}
+        less: {type: integer, format: int64, description: 'Holds if the integer stored in the key is less than this number'}
     TransactionReply:
       type: object
       additionalProperties: false
       required: [succeeded, results]
       properties:
-        succeeded: {type: boolean, description: 'All comparisons held, and then was executed; otherwise else'}
+        succeeded: {type: boolean, description: 'True if all comparisons held and `then` was executed; false if `else` was executed'}
         results:
           type: array
           items: {$ref: '#/components/schemas/BatchResult'}
-        replayed: {type: boolean, description: 'The transaction was executed before under this Idempotency-Key. There are no results'}
+        replayed: {type: boolean, description: 'The transaction was already executed with this Idempotency-Key. A replayed reply has no results'}
     BatchResult:
       type: object
       additionalProperties: false
       required: [index, status, outcome]
       properties:
         index: {type: integer, minimum: 0}
-        status: {type: integer, description: As the single request would have been answered}
+        status: {type: integer, description: 'The HTTP status that the operation would have got as a single request'}
         outcome: {$ref: '#/components/schemas/Outcome'}
         revision: {type: integer, minimum: 1}
-        value: {type: string, description: 'Of a get; of an increment the sum'}
+        value: {type: string, description: 'For a get, the value; for an increment, the sum'}
         value_base64: {type: string, format: byte}
         problem: {$ref: '#/components/schemas/Problem'}
         ttl_ms: {type: integer, minimum: 1, description: 'With auto=true: how long the key still lives'}
@@ -1619,8 +1702,8 @@ components:
         revision: {type: integer, minimum: 0}
         shard: {type: integer, minimum: 0}
         slot: {type: integer, minimum: 0, maximum: 255}
-        succeeded: {type: boolean, description: 'Of a transaction that was executed: whether its comparisons held'}
-        idempotency_number: {type: integer, minimum: 1, description: 'Of writes with sequence numbers: the last one, which this is'}
+        succeeded: {type: boolean, description: 'For a transaction that was executed, whether its comparisons held'}
+        idempotency_number: {type: integer, minimum: 1, description: 'For writes with an idempotency_number, the number of the last write. The other fields describe that write'}
         time: {type: string, format: date-time, description: "When it was executed, by the leader's clock, in whole seconds"}
     Member:
       type: object
@@ -1635,28 +1718,34 @@ components:
       required: [cluster, epoch, version, slot_function, shard_count, slots, shards]
       properties:
         cluster: {type: string}
-        id: {type: string, description: Tells clusters of one name apart. Left out while the answering node does not know it}
+        id: {type: string, description: 'Distinguishes clusters that have the same name. Omitted until the answering node knows the id'}
         epoch: {type: integer, minimum: 0}
         version: {type: integer, minimum: 0}
         slot_function: {type: string, enum: [last-byte, hash]}
         shard_count: {type: integer, minimum: 0}
         slots:
           type: array
-          description: Shard by slot, which is the last byte of a key; for a divided slot, of bucket 0. Empty while a router knows nothing
+          description: >-
+            The shard that owns each slot, indexed by slot. The slot of a key is its last byte. For a slot that is
+            divided among shards, this is the owner of bucket 0. Empty until a router has learned the table
           maxItems: 256
           items: {type: integer, minimum: 0}
         divisions:
           type: array
-          description: The slots that have several owners. The bucket of a key is the lowest byte of its CRC-32C
+          description: >-
+            The slots that are divided among several shards. Each slot has 256 buckets, and the bucket of a key is the
+            lowest byte of its CRC-32C
           items:
             type: object
             additionalProperties: false
             required: [slots, parts]
             properties:
-              slots: {type: array, items: {type: integer}, description: Those that are divided in this way}
+              slots: {type: array, items: {type: integer}, description: 'The slots that are divided as `parts` describes'}
               parts:
                 type: array
-                description: Ascending. Each has the buckets up to the next one
+                description: >-
+                  The parts in ascending order. A part has the buckets from its first_bucket up to, but not including,
+                  the first_bucket of the next part
                 items:
                   type: object
                   additionalProperties: false
@@ -1666,13 +1755,13 @@ components:
                     shard: {type: integer, minimum: 0}
         shards:
           type: object
-          description: Voters by shard
+          description: The voters of each shard
           additionalProperties:
             type: array
             items: {$ref: '#/components/schemas/Member'}
         read_replicas:
           type: object
-          description: Replicas that do not vote and have caught up, by shard
+          description: The read replicas of each shard that have caught up. They do not vote
           additionalProperties:
             type: array
             items: {$ref: '#/components/schemas/Member'}
@@ -1702,8 +1791,8 @@ components:
         peer_address: {type: string}
         api_address: {type: string}
         zone: {type: string, description: Nodes of one zone may fail together}
-        non_voting: {type: boolean, description: It has only read replicas}
-        draining: {type: boolean, description: Its replicas move to other nodes}
+        non_voting: {type: boolean, description: 'The node has only read replicas'}
+        draining: {type: boolean, description: 'The replicas of the node are being moved to other nodes'}
     Findings:
       type: object
       required: [findings]
@@ -1714,13 +1803,15 @@ components:
             type: object
             required: [id, severity, text, seconds]
             properties:
-              id: {type: string, description: Stays the same while the numbers in the text change}
+              id: {type: string, description: 'Identifies the finding. It stays the same when the numbers in the text change'}
               severity:
                 type: string
                 enum: [failure, warning, progress]
-                description: A node or shard does not serve; an operator should act; it ends by itself
+                description: >-
+                  `failure` means that a node or shard does not serve requests. `warning` means that an operator should
+                  act. `progress` means that the condition will end automatically
               text: {type: string}
-              seconds: {type: number, description: 'For how long it has been so, at least'}
+              seconds: {type: number, description: 'A lower bound on how long the condition has lasted'}
               remedies:
                 type: array
                 items:
@@ -1728,7 +1819,7 @@ components:
                   required: [purpose, command]
                   properties:
                     purpose: {type: string}
-                    command: {type: array, items: {type: string}, description: Arguments of the program kvorum}
+                    command: {type: array, items: {type: string}, description: 'The command-line arguments for kvorum'}
     PlacementPlan:
       type: object
       additionalProperties: false
@@ -1744,18 +1835,18 @@ components:
               name: {type: string}
               zone: {type: string}
               replicas: {type: integer}
-              leads: {type: integer, description: How many shards it leads}
+              leads: {type: integer, description: 'The number of shards that the node leads'}
               draining: {type: boolean}
-              silent_seconds: {type: number, description: 'For how long it has not answered; left out: it answers'}
-              version: {type: string, description: Of its program}
+              silent_seconds: {type: number, description: 'How long the node has not answered. Omitted if it answers'}
+              version: {type: string, description: 'The version of kvorum that the node runs'}
               started: {type: string, format: date-time}
-              capacity_bytes: {type: integer, description: 'How much data its memory and its disk are made for; left out: it does not answer'}
-              may_not_stop: {type: string, description: 'Why a shard would lose its majority if the node stopped now, and what to do first; left out: it may stop'}
-              lacks_join: {type: boolean, description: Its --join is missing or names no other node}
-              stale_join: {type: array, items: {type: string}, description: The addresses in its --join of first nodes that have left the cluster}
+              capacity_bytes: {type: integer, description: 'How much data the memory and the disk of the node can hold. Omitted if the node does not answer'}
+              may_not_stop: {type: string, description: 'Why a shard would lose its majority if the node stopped now, and what to do first. Omitted if the node can be stopped safely'}
+              lacks_join: {type: boolean, description: 'The --join flag of the node is missing or names no other node'}
+              stale_join: {type: array, items: {type: string}, description: 'The addresses in the --join flag of the node that belong to founding nodes which have since left the cluster'}
         shards:
           type: array
-          description: Those that have a leader
+          description: The shards that have a leader
           items:
             type: object
             additionalProperties: false
@@ -1763,7 +1854,7 @@ components:
             properties:
               shard: {type: integer}
               bytes: {type: integer}
-              operations_per_second: {type: integer, description: 'What the leader did, on average over about a minute'}
+              operations_per_second: {type: integer, description: 'The operations per second at the leader, averaged over about a minute'}
         steps:
           type: array
           items:
@@ -1776,11 +1867,13 @@ components:
               node: {type: string}
               bytes: {type: integer}
               reason: {type: string}
-        blocked: {type: array, items: {type: string}, description: 'What is not as it should be, and what would help'}
-        bytes: {type: integer, description: To be copied between nodes}
+        blocked: {type: array, items: {type: string}, description: 'The problems that the plan cannot solve, each with what would help'}
+        bytes: {type: integer, description: 'How many bytes the steps copy between nodes'}
         automatic_splits:
           type: array
-          description: Splits that the present leader of shard 0 has begun by itself in the last minutes, or has left out
+          description: >-
+            The automatic splits that the current leader of shard 0 has started or decided against in the last few
+            minutes
           items:
             type: object
             additionalProperties: false
@@ -1788,12 +1881,12 @@ components:
             properties:
               shard: {type: integer}
               new_shard: {type: integer}
-              reason: {type: string, description: What called for it at that time}
-              refusal: {type: string, description: 'Why it would not have helped; left out: it has begun'}
-              seconds: {type: number, description: Since then}
+              reason: {type: string, description: 'Why the shard needed a split at that time'}
+              refusal: {type: string, description: 'Why the split would not have helped. Omitted if the split was started'}
+              seconds: {type: number, description: 'The time since the decision'}
         copies:
           type: array
-          description: New replicas that do not vote yet. Each gets a snapshot if it needs one, and then the log
+          description: New replicas that do not vote yet. Each receives a snapshot if it needs one, and then the log
           items:
             type: object
             additionalProperties: false
@@ -1801,9 +1894,9 @@ components:
             properties:
               shard: {type: integer}
               node: {type: string}
-              snapshot_sent_bytes: {type: integer, description: 'Left out: none'}
-              snapshot_bytes: {type: integer, description: 'The size of the snapshot; left out: none is being sent or loaded'}
-              entries_behind: {type: integer, description: 'Committed log entries that the replica has not applied; left out: it does not answer'}
+              snapshot_sent_bytes: {type: integer, description: 'How much of the snapshot has been sent. Omitted if nothing has been sent'}
+              snapshot_bytes: {type: integer, description: 'The size of the snapshot. Omitted if no snapshot is being sent or loaded'}
+              entries_behind: {type: integer, description: 'The number of committed log entries that the replica has not applied. Omitted if the replica does not answer'}
     SplitReply:
       type: object
       additionalProperties: false
@@ -1816,21 +1909,21 @@ components:
       type: object
       required: [cluster, id, created]
       properties:
-        cluster: {type: string, description: Its name}
+        cluster: {type: string, description: 'The name of the cluster'}
         id: {type: string}
-        created: {type: boolean, description: False if it was there before this request}
+        created: {type: boolean, description: 'False if the cluster already existed before this request'}
     Settings:
       type: object
       additionalProperties: false
       properties:
-        replicas: {type: integer, enum: [1, 3, 5, 7], description: "Voters of each shard, if there are enough nodes"}
-        leader_zone: {type: string, description: "Leaders shall be in this zone. Empty: in any"}
-        auto_split: {type: boolean, description: The cluster splits large and busy shards by itself}
+        replicas: {type: integer, enum: [1, 3, 5, 7], description: 'The number of voters of each shard, if there are enough nodes'}
+        leader_zone: {type: string, description: 'The zone in which leaders should be. Empty means any zone'}
+        auto_split: {type: boolean, description: 'Whether the cluster splits large and busy shards automatically'}
     DrainRequest:
       type: object
       additionalProperties: false
       properties:
-        cancel: {type: boolean, description: The node may have replicas again}
+        cancel: {type: boolean, description: 'Cancel the drain, so that the node may have replicas again'}
     NodeStatus:
       type: object
       additionalProperties: false
@@ -1848,8 +1941,8 @@ components:
         snapshot_index: {type: integer}
         epoch: {type: integer}
         keys: {type: integer}
-        bytes: {type: integer, description: 'Memory that the data takes'}
-        quota_bytes: {type: integer, description: 'Memory for data and writes under way. Puts that would need more get 507. Idempotency keys have their own'}
+        bytes: {type: integer, description: 'The memory that the data uses'}
+        quota_bytes: {type: integer, description: 'The memory limit for data and for writes in flight. A put that would exceed it gets 507. Idempotency keys have a separate limit'}
         digest: {type: string}
         ready: {type: boolean}
         not_ready:
@@ -1862,19 +1955,19 @@ components:
           type: array
           items: {$ref: '#/components/schemas/Member'}
         api_address: {type: string}
-        replica_id: {type: string, description: 'The name of the replica among the members of its shard, never used again'}
+        replica_id: {type: string, description: 'The id of the replica among the members of its shard. An id is never reused'}
         configuration:
           type: object
           description: The members of the shard by replica_id, as far as this replica has applied the log
           additionalProperties: false
           required: [index, voters]
           properties:
-            index: {type: integer, description: The log entry that made them so}
+            index: {type: integer, description: 'The index of the log entry that set this configuration'}
             voters: {type: array, nullable: true, items: {type: string}}
             learners: {type: array, items: {type: string}}
         needs_part: {type: boolean, description: 'The shard was made by a split, and this replica has no snapshot of its own yet'}
-        handover_seconds: {type: number, description: 'How long the keys of a shard that was made by a split took no writes. Only its first leader knows that'}
-        slow_links: {type: array, items: {type: string}, description: 'The nodes that this replica avoids as leaders, as their links were very slow'}
+        handover_seconds: {type: number, description: 'For a shard that was created by a split, how long its keys accepted no writes during the handover. Only the first leader of the shard reports this'}
+        slow_links: {type: array, items: {type: string}, description: 'The nodes that this replica avoids as leaders because their network links were very slow'}
         snapshot_transfers:
           type: array
           description: The snapshots that this replica is sending, as the leader
@@ -1883,10 +1976,10 @@ components:
             additionalProperties: false
             required: [to, sent_bytes, bytes]
             properties:
-              to: {type: string, description: A replica_id}
+              to: {type: string, description: 'The replica_id of the receiver'}
               sent_bytes: {type: integer}
               bytes: {type: integer}
-        operations: {type: integer, description: Reads and writes that this replica was asked for since it was opened}
+        operations: {type: integer, description: 'The number of reads and writes that this replica has received since it was opened'}
     ReplicaStatus:
       type: object
       additionalProperties: false
@@ -1901,7 +1994,7 @@ components:
       required: [shard, slots, replicas]
       properties:
         shard: {type: integer}
-        slots: {type: number, description: A bucket counts as 1/256}
+        slots: {type: number, description: 'How many slots the shard owns. A bucket counts as 1/256'}
         leader: {type: string}
         replicas:
           type: array
@@ -1923,9 +2016,9 @@ components:
             required: [name, joined]
             properties:
               name: {type: string}
-              joined: {type: boolean, description: It has opened its replicas}
-              not_ready: {type: array, items: {type: string}, description: Reasons that concern no single replica}
-              lost_data: {type: boolean, description: "It answers, but with another data directory than the cluster knows"}
+              joined: {type: boolean, description: 'The node has opened its replicas'}
+              not_ready: {type: array, items: {type: string}, description: 'The reasons why the node is not ready that are not specific to one replica, such as an expired certificate'}
+              lost_data: {type: boolean, description: 'The node answers, but its data directory is not the one that the cluster has on record'}
               error: {type: string, description: Why the node could not be asked}
         shards:
           type: array
@@ -1934,7 +2027,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        to: {type: string, description: 'A member of the shard; left out: any voter that is fit'}
+        to: {type: string, description: 'The member of the shard that should lead. If omitted, any voter that is able to lead'}
     TransferReply:
       type: object
       additionalProperties: false
@@ -1962,7 +2055,7 @@ components:
       properties: &token
         <<: *permissions
         name: {type: string}
-        id: {type: string, description: The part of the token that is no secret}
+        id: {type: string, description: 'The public part of the token'}
         created: {type: integer, description: Seconds since 1970}
     Tokens:
       type: object
@@ -1978,8 +2071,8 @@ components:
       required: [name]
       properties:
         <<: *permissions
-        name: {type: string, maxLength: 100, description: Whom the token is for}
-        id: {type: string, description: 'With hash and created: restores this token of a backup. The reply has an empty `token`'}
+        name: {type: string, maxLength: 100, description: 'A name that says who uses the token'}
+        id: {type: string, description: 'Give id, hash and created to restore a token from a backup. The reply then has an empty `token`'}
         hash: {type: string}
         created: {type: integer}
     CreatedToken:
@@ -1988,7 +2081,7 @@ components:
       required: [name, id, created, token]
       properties:
         <<: *token
-        token: {type: string, description: What the client sends}
+        token: {type: string, description: 'The secret that a client sends with its requests'}
     SnapshotReply:
       type: object
       additionalProperties: false
@@ -2009,7 +2102,7 @@ components:
         version: {type: integer, enum: [1]}
         cluster: {type: string}
         cluster_id: {type: string}
-        time: {type: string, format: date-time, description: By the clock of the node that answered}
+        time: {type: string, format: date-time, description: 'According to the clock of the node that answered'}
         slot_function: {type: string}
         shards:
           type: array
@@ -2018,16 +2111,16 @@ components:
             required: [shard, index]
             properties:
               shard: {type: integer, minimum: 0}
-              index: {type: integer, minimum: 1, description: Of the last log entry in the backup}
-              term: {type: integer, description: 'From kvorum recover: of that entry'}
-              commit_index: {type: integer, description: 'From kvorum recover: as far as the log shows it'}
-              slots: {type: string, description: 'From kvorum recover: those taken from this state, as in 3,9-11,101:0-127'}
+              index: {type: integer, minimum: 1, description: 'The index of the last log entry that the backup includes'}
+              term: {type: integer, description: 'Only from kvorum recover: the term of that entry'}
+              commit_index: {type: integer, description: 'Only from kvorum recover: the highest index that the log shows to be committed'}
+              slots: {type: string, description: 'Only from kvorum recover: the slots that were taken from this state of the shard, such as 3,9-11,101:0-127'}
         keys: {type: integer, minimum: 0}
         highest_revision: {type: integer, minimum: 0, description: The highest that the cluster or a recovery had given out}
         tokens:
           type: array
           items: {$ref: '#/components/schemas/CreateToken'}
-        tokens_omitted: {type: boolean, description: 'There were tokens, but the request had none'}
+        tokens_omitted: {type: boolean, description: 'The cluster has tokens, but the backup omits them because it was requested without a token'}
         loss:
           type: object
           description: What the backup lacks or may lack; see docs/majority-lost.md
@@ -2044,7 +2137,7 @@ components:
       properties:
         complete: {type: boolean}
         count: {type: integer, minimum: 0}
-        sha256: {type: string, description: 'Of all bytes before this line, as hexadecimal digits'}
+        sha256: {type: string, description: 'The SHA-256 of all bytes before this line, in hexadecimal'}
         problem: {$ref: '#/components/schemas/Problem'}
     RestoreRequest:
       type: object
@@ -2055,7 +2148,9 @@ components:
           type: integer
           minimum: 1
           maximum: 4503599627370496
-          description: Above all revisions of earlier clusters, such as the time in microseconds. Its lowest 20 bits identify the backup
+          description: >-
+            A number above all revisions of earlier clusters, such as the current time in microseconds. Its lowest 20
+            bits identify the backup
     Health:
       type: object
       additionalProperties: false

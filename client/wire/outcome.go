@@ -1,8 +1,8 @@
 package wire
 
-// Outcome says what became of an operation. Every reply carries one in the header Kvorum-Outcome.
-// The three never mix: a reply that says not-applied is a proof that the operation has not happened
-// and never will; unknown promises nothing.
+// Outcome says whether an operation took effect. Every reply carries an outcome in the
+// Kvorum-Outcome header. "not-applied" guarantees that the operation has not happened and never
+// will. "unknown" guarantees nothing.
 type Outcome string
 
 const (
@@ -11,8 +11,9 @@ const (
 	Applied Outcome = "applied"
 	// NotApplied: the operation had no effect and never will have; it is safe to send it again.
 	NotApplied Outcome = "not-applied"
-	// Unknown: the operation may or may not take effect, now or later. Ask GET /v1/operations/{key}
-	// or repeat it under its Idempotency-Key.
+	// Unknown: the operation may or may not take effect, now or later. To find out, look up its
+	// idempotency key with GET /v1/operations/{key}, or repeat the request with the same
+	// Idempotency-Key.
 	Unknown Outcome = "unknown"
 )
 

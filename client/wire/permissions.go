@@ -6,16 +6,18 @@ import "strings"
 // for all keys.
 type Permissions struct {
 	Read  []string `json:"read,omitempty"`
-	Write []string `json:"write,omitempty"` // read, too
+	Write []string `json:"write,omitempty"` // write permission includes read permission
 	Admin bool     `json:"admin,omitempty"` // everything
 }
 
-// MayRead reports whether the client may read all keys that begin with prefix, or the key prefix.
+// MayRead reports whether the client may read all keys that begin with prefix. The argument may
+// also be a whole key.
 func (r *Permissions) MayRead(prefix string) bool {
 	return within(prefix, r.Read) || r.MayWrite(prefix)
 }
 
-// MayWrite reports whether the client may write all keys that begin with prefix, or the key prefix.
+// MayWrite reports whether the client may write all keys that begin with prefix. The argument may
+// also be a whole key.
 func (r *Permissions) MayWrite(prefix string) bool { return r.Admin || within(prefix, r.Write) }
 
 // None reports whether the client may do nothing.
@@ -33,7 +35,7 @@ func within(key string, prefixes []string) bool {
 // Token describes a token of the API, without its secret part.
 type Token struct {
 	Name string `json:"name"`
-	ID   string `json:"id"` // the part of the token that is no secret
+	ID   string `json:"id"` // the public part of the token
 	Permissions
 	Created uint64 `json:"created"` // seconds since 1970
 	// Hash is the SHA-256 of the token in hexadecimal. Clients do not get it.
@@ -49,13 +51,14 @@ type Tokens struct {
 type CreateToken struct {
 	Name string `json:"name"`
 	Permissions
-	// ID, Hash and Created restore a token of a backup, instead of making a new one.
+	// ID, Hash and Created are set only to restore a token from a backup, instead of generating a
+	// new token.
 	ID      string `json:"id,omitempty"`
 	Hash    string `json:"hash,omitempty"`
 	Created uint64 `json:"created,omitempty"`
 }
 
-// CreatedToken is the reply of POST /v1/tokens. Nobody can ask for Secret again.
+// CreatedToken is the reply of POST /v1/tokens. Secret cannot be retrieved again later.
 type CreatedToken struct {
 	Token
 	Secret string `json:"token"` // empty for a restored token

@@ -6,12 +6,13 @@ import "time"
 // will move.
 type PlacementPlan struct {
 	Nodes   []PlacementNode  `json:"nodes"`
-	Shards  []PlacementShard `json:"shards"` // those that have a leader
+	Shards  []PlacementShard `json:"shards"` // only the shards that have a leader
 	Steps   []PlacementStep  `json:"steps"`
-	Blocked []string         `json:"blocked,omitempty"` // what is not as it should be, and would help
-	Bytes   int64            `json:"bytes"`             // to be copied between nodes
-	Copies  []ReplicaCopy    `json:"copies,omitempty"`  // that are under way
-	// AutomaticSplits are those of the last minutes, as far as the present leader of shard 0 knows.
+	Blocked []string         `json:"blocked,omitempty"` // for people: what the cluster cannot fix on its own, and what would help
+	Bytes   int64            `json:"bytes"`             // the amount of data that the steps will copy between nodes
+	Copies  []ReplicaCopy    `json:"copies,omitempty"`  // the replicas that are being copied now
+	// AutomaticSplits lists the automatic splits of the last few minutes that the current leader of
+	// shard 0 knows about.
 	AutomaticSplits []AutomaticSplit `json:"automatic_splits,omitempty"`
 }
 
@@ -23,7 +24,8 @@ type ReplicaCopy struct {
 	// Both are 0 unless a snapshot is being sent or loaded.
 	SnapshotSentBytes int64 `json:"snapshot_sent_bytes,omitempty"`
 	SnapshotBytes     int64 `json:"snapshot_bytes,omitempty"`
-	// EntriesBehind counts the committed log entries that it has not applied; nil: no answer.
+	// EntriesBehind is the number of committed log entries that the replica has not applied. It is
+	// nil if the replica does not answer.
 	EntriesBehind *uint64 `json:"entries_behind,omitempty"`
 }
 
@@ -32,17 +34,19 @@ type PlacementNode struct {
 	Name               string     `json:"name"`
 	Zone               string     `json:"zone,omitempty"`
 	Replicas           int        `json:"replicas"`
-	Leads              int        `json:"leads"` // shards
+	Leads              int        `json:"leads"` // the number of shards that the node leads
 	Draining           bool       `json:"draining,omitempty"`
-	UnreachableSeconds float64    `json:"silent_seconds,omitempty"` // 0: it answers
-	Version            string     `json:"version,omitempty"`        // of its program
+	UnreachableSeconds float64    `json:"silent_seconds,omitempty"` // 0 if the node answers
+	Version            string     `json:"version,omitempty"`        // version of the kvorum binary
 	Started            *time.Time `json:"started,omitempty"`
-	// CapacityBytes is how much data its memory and its disk are made for; 0: it does not answer.
+	// CapacityBytes is the amount of data that the node's memory and disk can hold. It is 0 if the
+	// node does not answer.
 	CapacityBytes int64 `json:"capacity_bytes,omitempty"`
 	// MayNotStop says why a shard would lose its majority if the node stopped now, and what to do
-	// first; "": it may stop.
+	// first. It is "" if the node may be stopped.
 	MayNotStop string `json:"may_not_stop,omitempty"`
-	// StaleJoin are the addresses in its --join of first nodes that have left the cluster.
+	// StaleJoin lists the addresses in the node's --join flag that belong to founding nodes which
+	// have since left the cluster.
 	StaleJoin []string `json:"stale_join,omitempty"`
 	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
 }
@@ -51,7 +55,7 @@ type PlacementNode struct {
 type PlacementShard struct {
 	Shard Shard `json:"shard"`
 	Bytes int64 `json:"bytes"`
-	// OperationsPerSecond is what the leader did, on average over about a minute.
+	// OperationsPerSecond is the leader's rate of reads and writes, averaged over about a minute.
 	OperationsPerSecond int64 `json:"operations_per_second"`
 }
 
@@ -64,12 +68,12 @@ type PlacementStep struct {
 	Reason string `json:"reason"`
 }
 
-// AutomaticSplit is a split that the cluster has begun by itself, or has left out because it would
-// not have helped.
+// AutomaticSplit is a split that the cluster has started automatically, or has decided against
+// because it would not have helped.
 type AutomaticSplit struct {
 	Shard    Shard   `json:"shard"`
-	NewShard Shard   `json:"new_shard,omitempty"` // 0 with a Refusal
-	Reason   string  `json:"reason"`              // what called for it at that time
-	Refusal  string  `json:"refusal,omitempty"`   // why it would not have helped
-	Seconds  float64 `json:"seconds"`             // since then
+	NewShard Shard   `json:"new_shard,omitempty"` // 0 if Refusal is set
+	Reason   string  `json:"reason"`              // the condition that triggered the split
+	Refusal  string  `json:"refusal,omitempty"`   // why the split would not have helped
+	Seconds  float64 `json:"seconds"`             // how long ago the decision was made
 }

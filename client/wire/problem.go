@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Code names one way for a request to fail. Each has a row in Codes: one table for server, client,
-// checker and docs.
+// Code identifies one way in which a request can fail. Each code has a row in Codes, the table that
+// the server, the client, the checker and the documentation share.
 type Code string
 
 const (
@@ -57,8 +57,8 @@ const (
 	CodeSendAlone           Code = "send-alone"
 )
 
-// CodeRow is what a Code always means. Outcome is definite for NotApplied rows: the server gives
-// them only with proof.
+// CodeRow holds the fixed properties of a Code. The server uses a code whose Outcome is NotApplied
+// only if the attempt certainly had no effect.
 type CodeRow struct {
 	Status     int
 	Outcome    Outcome
@@ -66,14 +66,15 @@ type CodeRow struct {
 	RetryAfter int // seconds; 0: no Retry-After header
 }
 
-// Codes is the table. Read only.
+// Codes describes every problem code. It must not be modified.
 var Codes = map[Code]CodeRow{
 	CodeInvalidRequest: {http.StatusBadRequest, NotApplied, "The request is malformed", 0},
-	// a read's 404 says applied: see Problem.Outcome
+	// If a read gets this code, its reply has the outcome applied instead, because the read was
+	// answered.
 	CodeNotFound:    {http.StatusNotFound, NotApplied, "There is no such key", 0},
 	CodeNoSuchPath:  {http.StatusNotFound, NotApplied, "There is no such path", 0},
 	CodeNoSuchShard: {http.StatusNotFound, NotApplied, "There is no such shard", 0},
-	// no proof: see GET /v1/operations
+	// A missing record does not prove that the write was not applied; see GET /v1/operations.
 	CodeNoSuchOperation:    {http.StatusNotFound, Unknown, "No shard knows the Idempotency-Key", 0},
 	CodeMethodNotAllowed:   {http.StatusMethodNotAllowed, NotApplied, "The method is not allowed here", 0},
 	CodeConflict:           {http.StatusConflict, NotApplied, "The request conflicts with the state of the cluster", 0},
@@ -86,7 +87,7 @@ var Codes = map[Code]CodeRow{
 	CodeIdempotencyMismatch: {http.StatusUnprocessableEntity, NotApplied, "The Idempotency-Key was used for another request", 0},
 	CodeIdempotencyFull:     {http.StatusTooManyRequests, NotApplied, "Too many recent writes under an Idempotency-Key", 10},
 	CodeIdempotencyPassed:   {http.StatusConflict, Unknown, "A write with a higher idempotency number was executed", 0},
-	CodeIdempotencyGap:      {http.StatusConflict, NotApplied, "The write before it in the batch was not executed", 0},
+	CodeIdempotencyGap:      {http.StatusConflict, NotApplied, "The previous write of the sequence was not executed", 0},
 	CodeOverloaded:          {http.StatusTooManyRequests, NotApplied, "Too many requests in flight", 1},
 	CodeInternal:            {http.StatusInternalServerError, Unknown, "The server failed", 0},
 	CodeNoLeader:            {http.StatusServiceUnavailable, NotApplied, "The shard has no leader at the moment", 1},
@@ -100,13 +101,13 @@ var Codes = map[Code]CodeRow{
 	CodeDiskFull:            {http.StatusInsufficientStorage, NotApplied, "The disk is full", 0},
 	CodeForeignPage:         {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
 	CodeForeignHost:         {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
-	CodeContent:           {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not taken", 0},
-	CodeLengthRequired:    {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
-	CodeNotImplemented:    {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
-	CodeBackupDisturbed:   {http.StatusServiceUnavailable, NotApplied, "Writes came between when the backup began", 1},
-	CodeSnapshotDisturbed: {http.StatusServiceUnavailable, NotApplied, "The keys of the snapshot kept changing", 1},
-	CodeWatchGap:          {http.StatusGone, NotApplied, "The changes since this position are not kept", 0},
-	// only at the end of a stream
+	CodeContent:             {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not supported", 0},
+	CodeLengthRequired:      {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
+	CodeNotImplemented:      {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
+	CodeBackupDisturbed:     {http.StatusServiceUnavailable, NotApplied, "Concurrent writes kept the backup from starting", 1},
+	CodeSnapshotDisturbed:   {http.StatusServiceUnavailable, NotApplied, "The keys of the snapshot kept changing", 1},
+	CodeWatchGap:            {http.StatusGone, NotApplied, "The changes since this position are not kept", 0},
+	// This code appears only at the end of a watch stream.
 	CodeWatchSlow:           {http.StatusServiceUnavailable, NotApplied, "The changes were read too slowly", 0},
 	CodeLocked:              {http.StatusServiceUnavailable, NotApplied, "A transaction holds the key", 1},
 	CodeTransactionConflict: {http.StatusConflict, NotApplied, "Other transactions hold some of the keys", 0},
@@ -119,9 +120,10 @@ var Codes = map[Code]CodeRow{
 	CodeSendAlone: {http.StatusConflict, NotApplied, "The operation would delay the others of its auto-batch", 0},
 }
 
-// IsTemporary reports whether the code refuses a request because of the cluster's present state,
-// without a look at its idempotency key. That attempt is not applied, but an earlier one may be. So
-// for a write under such a key, the reply has this code with the outcome Unknown.
+// IsTemporary reports whether the code means that the request was refused because of the cluster's
+// current state, before its idempotency key was looked up. The refused attempt is not applied, but
+// an earlier attempt may have been. So if the write has an idempotency key, the reply carries this
+// code with the outcome Unknown.
 func (c Code) IsTemporary() bool {
 	status := Codes[c].Status
 	return c == CodeOverloaded || c == CodeTransactionConflict || status == http.StatusServiceUnavailable || status == http.StatusInsufficientStorage
@@ -136,10 +138,11 @@ type Problem struct {
 	Detail  string  `json:"detail,omitempty"`
 	Code    Code    `json:"code"`
 	Outcome Outcome `json:"outcome"`
-	// on precondition-failed: the key's present revision, 0 = absent
+	// Revision is set with precondition-failed. It is the key's current revision, or 0 if the key
+	// is absent.
 	Revision uint64 `json:"revision,omitempty"`
 	Request  string `json:"request_id,omitempty"`
-	// between nodes, on slot-moved: see Error
+	// MovedTo and Moved are sent only between nodes, with slot-moved; see Error.
 	MovedTo Shard  `json:"moved_to,omitempty"`
 	Moved   string `json:"moved,omitempty"`
 	// RetryAfter is Error.RetryAfter. It is sent as a header only.
@@ -172,5 +175,5 @@ func (p Problem) Write(w http.ResponseWriter) {
 	}
 	p.Request = h.Get(HeaderRequestID)
 	w.WriteHeader(p.Status)
-	_ = json.NewEncoder(w).Encode(p) // the client has gone away: nobody is left to tell
+	_ = json.NewEncoder(w).Encode(p) // an error means that the client has disconnected, so it cannot be reported
 }

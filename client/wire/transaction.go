@@ -9,26 +9,28 @@ import (
 // Limits of a transaction.
 const (
 	MaxTransactionKeys  = 128     // operations and comparisons together
-	MaxTransactionBytes = 4 << 20 // of its JSON
+	MaxTransactionBytes = 4 << 20 // size of the request's JSON
 )
 
-// TransactionRequest is the body of POST /v1/txn. If all comparisons hold, Then is executed,
-// otherwise Else, as a whole. Each list may name a key once. The operations take no conditions and
-// no idempotency keys.
+// TransactionRequest is the body of POST /v1/txn. If all comparisons hold, the operations of Then
+// are executed, and otherwise those of Else. The whole transaction is atomic. A key may appear at
+// most once in Then and at most once in Else. The operations cannot have conditions or idempotency
+// keys of their own.
 type TransactionRequest struct {
 	Compare []Comparison     `json:"compare,omitempty"`
 	Then    []BatchOperation `json:"then,omitempty"`
 	Else    []BatchOperation `json:"else,omitempty"`
 }
 
-// UnmarshalJSON refuses unknown, doubled and null fields: without a misspelled "compare" the
-// transaction would have no condition.
+// UnmarshalJSON rejects unknown, duplicated and null fields. If a misspelled "compare" were
+// ignored, the transaction would run without its condition.
 func (t *TransactionRequest) UnmarshalJSON(b []byte) error {
 	type plain TransactionRequest // without this method
 	return readObject(b, (*plain)(t), []string{"compare", "then", "else"})
 }
 
-// Comparison is a condition on a key. Exactly one of the other fields is used.
+// Comparison is a condition on a key. Set Key and exactly one test: Absent, Present, Revision,
+// Value (with HasValue), Greater or Less.
 type Comparison struct {
 	Key      []byte
 	Absent   bool
@@ -36,8 +38,9 @@ type Comparison struct {
 	Revision uint64 // 0 = none
 	HasValue bool
 	Value    []byte
-	// Greater and Less, unless nil, hold if the key's number is strictly above or below them. An
-	// absent key counts as 0. Neither holds for a value that is no decimal number of 64 bits.
+	// Greater and Less, if not nil, test whether the number stored in the key is strictly greater
+	// or less than the given number. An absent key counts as 0. Both tests fail if the value is not
+	// a 64-bit decimal integer.
 	Greater, Less *int64
 }
 
@@ -53,7 +56,7 @@ type comparisonJSON struct {
 	Less        *int64  `json:"less,omitempty"`
 }
 
-// MarshalJSON writes text where it can, base64 where it must.
+// MarshalJSON writes keys and values as text if they are valid UTF-8, and otherwise in base64.
 func (c Comparison) MarshalJSON() ([]byte, error) {
 	j := comparisonJSON{Absent: c.Absent, Present: c.Present, Greater: c.Greater, Less: c.Less}
 	if c.Revision != 0 {
@@ -66,7 +69,7 @@ func (c Comparison) MarshalJSON() ([]byte, error) {
 	return json.Marshal(j)
 }
 
-// UnmarshalJSON is the inverse of MarshalJSON. Unknown, doubled and empty fields are errors.
+// UnmarshalJSON is the inverse of MarshalJSON. It rejects unknown, duplicated and null fields.
 func (c *Comparison) UnmarshalJSON(b []byte) error {
 	var j comparisonJSON
 	if err := readObject(b, &j, []string{"key", "key_base64", "absent", "present", "revision", "value", "value_base64", "greater", "less"}); err != nil {

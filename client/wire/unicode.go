@@ -5,8 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// ValidText reports whether a JSON text is Unicode throughout, also where it is escaped.
-// encoding/json silently turns what is not into U+FFFD: another key than was meant.
+// ValidText reports whether a JSON text is valid Unicode, including its escape sequences.
+// encoding/json silently replaces invalid characters with U+FFFD, which would turn a key into a
+// different key.
 func ValidText(text []byte) bool { return utf8.Valid(text) && !loneSurrogate(text) }
 
 // loneSurrogate reports whether a JSON text has an escaped half of a surrogate pair without its

@@ -39,15 +39,16 @@ func advice(err error, line commandLine) string {
 	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeUnreachable, wire.CodeReadTimeout, wire.CodeDiskStalled:
 		look = true
 	}
-	// If init fails there is no status, and its error says what is missing.
+	// Do not suggest 'cluster status' after that command itself, or after 'cluster init': without a
+	// cluster there is no status, and the error of init already says what is missing.
 	if name := strings.Join(line.words, " "); look && name != "cluster status" && name != "cluster init" {
 		return "; '" + line.atSameCluster("cluster", "status") + "' shows what each node says"
 	}
 	return ""
 }
 
-// atSameCluster returns the text of another command, with the flags by which this one has reached
-// its cluster. It leaves out headers and passwords, which may be secrets.
+// atSameCluster returns the text of a suggested command, with the flags that the current command
+// used to reach its cluster. It leaves out headers and passwords, which may be secret.
 func (l commandLine) atSameCluster(command ...string) string {
 	command = slices.Clone(command)
 	for _, flag := range l.flags {

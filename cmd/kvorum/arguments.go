@@ -8,9 +8,10 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// commandLine is the parsed arguments. kong takes every argument that begins with a dash for a
-// flag, even the -5 of "put temperature -5", and accepts the flags of a command only after its
-// name. So kong gets the result of args instead of the original arguments.
+// commandLine holds the arguments, sorted into command, flags and values. It exists because kong
+// treats every argument that begins with a dash as a flag, even the -5 of "put temperature -5", and
+// accepts the flags of a command only after the command's name. So kong parses the result of the
+// method args instead of the original arguments.
 type commandLine struct {
 	command *kong.Node
 	words   []string // the command's name: "cluster", "status"
@@ -72,7 +73,7 @@ func (l *commandLine) takeFlag(flags map[string]*kong.Flag, arg string, rest []s
 		switch {
 		case len(rest) > 0 && !isKnownFlag(flags, rest[0]):
 			arg, rest = arg+"="+rest[0], rest[1:]
-		case len(l.command.Children) > 0 || slices.Contains(l.flagNames(), name): // else check refuses the flag itself
+		case len(l.command.Children) > 0 || slices.Contains(l.flagNames(), name): // otherwise the command has no such flag, which check reports
 			return rest, fmt.Errorf("--%s needs a value", name)
 		}
 	}
@@ -112,7 +113,8 @@ func (l *commandLine) isMisspeltCommand(word string) bool {
 	return misspelt(strings.ToLower(word), names) != ""
 }
 
-// check looks for flags that the command does not have, and for arguments too many.
+// check returns an error if the line has a flag that the command does not know, or too many
+// arguments.
 func (l commandLine) check(flags map[string]*kong.Flag) error {
 	for _, given := range l.flags {
 		if name := nameOf(given); !strings.HasPrefix(given, "--") || !slices.Contains(l.flagNames(), name) {
@@ -153,7 +155,7 @@ func flagSpellings(flag *kong.Flag) []string {
 // they take a value.
 func knownFlags(app *kong.Node) map[string]*kong.Flag {
 	known := map[string]*kong.Flag{}
-	// Visit returns only errors of the function below, which has none.
+	// Visit only returns errors of the callback, which never fails.
 	_ = kong.Visit(app, func(visited kong.Visitable, next kong.Next) error {
 		if flag, ok := visited.(*kong.Flag); ok {
 			for _, name := range flagSpellings(flag) {

@@ -106,7 +106,7 @@ func TestMisspeltWordsGetHints(t *testing.T) {
 		"get k --host=a:1":            "did you mean --endpoint=a:1?",
 		"put k v --if_absent":         "did you mean --if-absent?",
 		"put k v --if-not-exists":     "did you mean --if-absent?",
-		"get k --limit 5":             "--limit is no flag of 'kvorum get'",
+		"get k --limit 5":             "--limit is not a flag of 'kvorum get'",
 		"get --prefix a":              "use 'kvorum list --prefix=PREFIX'\n",
 		"get a --prefix":              "use 'kvorum list --prefix=PREFIX'\n",
 		"get --jsno":                  "did you mean --json?\n",

@@ -72,7 +72,7 @@ type backupFile struct {
 	mayReplace bool
 }
 
-// write makes the file only if content succeeds.
+// write writes the backup by calling content. The file is created only if content succeeds.
 func (f backupFile) write(p *program, content func(io.Writer) error) error {
 	if f.path == "-" {
 		return content(p.stdout)
@@ -94,7 +94,8 @@ func (f backupFile) write(p *program, content func(io.Writer) error) error {
 	return fmt.Errorf("no backup was written: %w", err)
 }
 
-// report returns the output for a description of the backup.
+// report returns the stream for messages about the backup: standard error if the backup itself goes
+// to standard output, and otherwise standard output.
 func (f backupFile) report(p *program) io.Writer {
 	if f.path == "-" {
 		return p.stderr
@@ -102,7 +103,7 @@ func (f backupFile) report(p *program) io.Writer {
 	return p.stdout
 }
 
-// check refuses to replace a file that --force does not allow to replace.
+// check returns an error if the path exists, unless it is a regular file and --force is given.
 func (f backupFile) check() error {
 	if f.path == "-" {
 		return nil

@@ -16,7 +16,7 @@ type clusterCmd struct {
 	Split          splitCmd           `cmd:"" help:"Split shards in two, while the cluster is in use."`
 	Rebalance      rebalanceCmd       `cmd:"" help:"Watch how replicas and leaders move between nodes, or see what is planned."`
 	Drain          drainCmd           `cmd:"" help:"Move all replicas away from a node."`
-	Remove         removeCmd          `cmd:"" help:"Remove a node permanently, also a dead one; drains it first."`
+	Remove         removeCmd          `cmd:"" help:"Remove a node permanently, even a dead one; drains it first."`
 	UpgradeCheck   upgradeCheckCmd    `cmd:"" help:"Say which nodes may be stopped now, for rolling restarts."`
 	TransferLeader transferCmd        `cmd:"" help:"Hand over the leadership of a shard."`
 	Snapshot       snapshotCmd        `cmd:"" help:"Make replicas write a snapshot now."`

@@ -16,8 +16,8 @@ type rebalanceCmd struct {
 	connection `embed:""`
 }
 
-// Run prints the plan by which replicas and leaders move, or waits until all of them have moved.
-// They do that by themselves.
+// Run prints the planned moves of replicas and leaders, or waits until they are finished. The
+// cluster makes these moves automatically; the command only observes them.
 func (c *rebalanceCmd) Run(p *program) error {
 	kv, err := c.open(nil)
 	if err != nil {
@@ -57,8 +57,9 @@ func (c *rebalanceCmd) Run(p *program) error {
 	return err
 }
 
-// settledAfter is how long nothing may have to move until all has moved: a node or shard that is
-// just starting may be missing in a plan.
+// settledAfter is how long the plan must stay empty before the command considers the moves
+// finished. One empty plan is not enough, because a node or shard that is just starting may be
+// missing from it.
 const settledAfter = 2 * time.Second
 
 type drainCmd struct {
@@ -93,7 +94,7 @@ func drain(p *program, kv *client.Client, node string) error {
 	if _, err := kv.DrainNode(p.ctx, node, false); err != nil {
 		return err
 	}
-	draining, cancelled := false, false // the plan may follow a little later
+	draining, cancelled := false, false // the plan may show the node as draining only after a delay
 	err := followPlan(p, kv, func(plan wire.PlacementPlan) bool {
 		for _, n := range plan.Nodes {
 			if n.Name == node {
@@ -102,7 +103,7 @@ func drain(p *program, kv *client.Client, node string) error {
 				return cancelled || n.Draining && n.Replicas == 0
 			}
 		}
-		return len(plan.Nodes) > 0 // somebody has removed it
+		return len(plan.Nodes) > 0 // the node is not in the plan, so it has been removed
 	})
 	if err == nil && cancelled {
 		return fmt.Errorf("node %s keeps its replicas: somebody has cancelled the drain, or the node has lost its data", node)
@@ -135,12 +136,12 @@ func (c *removeCmd) Run(p *program) error {
 	return err
 }
 
-// blockedFor is how long nothing may go on before followPlan gives up: a shard without a leader has
-// one again within seconds.
+// blockedFor is how long followPlan waits without progress before it gives up. A shard without a
+// leader normally elects a new leader well within this time.
 const blockedFor = 15 * time.Second
 
-// followPlan prints the next step of the cluster until done holds. It misses steps that end between
-// two looks, so it says how many are left.
+// followPlan polls the cluster's plan and prints the next step, until done returns true. It misses
+// steps that finish between two polls, so it prints the number of remaining steps.
 func followPlan(p *program, kv *client.Client, done func(wire.PlacementPlan) bool) error {
 	said, moved := "", time.Now()
 	say := func(text string) {
@@ -153,7 +154,7 @@ func followPlan(p *program, kv *client.Client, done func(wire.PlacementPlan) boo
 		plan, err := kv.Plan(p.ctx)
 		switch {
 		case p.ctx.Err() != nil:
-			return errors.New("interrupted; the cluster goes on by itself")
+			return errors.New("interrupted; the cluster continues automatically")
 		case err == nil && done(plan):
 			return nil
 		case err == nil && len(plan.Steps) > 0:

@@ -11,9 +11,9 @@ import (
 
 type clusterSettingsCmd struct {
 	Replicas     *uint32 `placeholder:"N" help:"Voting replicas of each shard: 1, 3, 5 or 7."`
-	LeaderZone   *string `placeholder:"ZONE" xor:"zone" help:"The zone in which leaders shall be."`
+	LeaderZone   *string `placeholder:"ZONE" xor:"zone" help:"The zone in which leaders should be."`
 	NoLeaderZone bool    `xor:"zone" help:"Let leaders be in any zone again."`
-	AutoSplit    *string `enum:"on,off" placeholder:"on|off" help:"Whether the cluster splits large and busy shards by itself."`
+	AutoSplit    *string `enum:"on,off" placeholder:"on|off" help:"Whether the cluster splits large and busy shards automatically."`
 	connection   `embed:""`
 }
 
@@ -41,7 +41,7 @@ func (c *clusterSettingsCmd) Run(p *program) error {
 	autoSplit := map[bool]string{true: "on", false: "off"}[now.AutoSplit]
 	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\nauto split: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"), autoSplit)
 	if err == nil && change != (wire.SettingsChange{}) {
-		_, err = fmt.Fprintf(p.stdout, "The cluster follows by itself. To watch it: '%s'\n", p.line.atSameCluster("cluster", "rebalance"))
+		_, err = fmt.Fprintf(p.stdout, "The cluster applies the change automatically. To watch it: '%s'\n", p.line.atSameCluster("cluster", "rebalance"))
 	}
 	return err
 }

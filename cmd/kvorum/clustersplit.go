@@ -21,11 +21,11 @@ type splitCmd struct {
 	connection `embed:""`
 }
 
-// shardsForANode is how many shards for each node still make a cluster faster. More only cost: the
-// same callers are spread over more logs.
+// shardsForANode is the number of shards per node up to which more shards make a cluster faster.
+// Beyond that, shards only add overhead, because the same writes are spread over more Raft logs.
 const shardsForANode = 3
 
-// watchPause is the time between two looks at what the cluster does.
+// watchPause is the interval at which commands poll the cluster's progress.
 const watchPause = 100 * time.Millisecond
 
 // Run splits shards one after the other, and waits until each split is finished.
@@ -57,8 +57,8 @@ func (c *splitCmd) Run(p *program) error {
 	return nil
 }
 
-// choose lists the shards to split. With --all they come in the order of their numbers, so that the
-// slots are afterwards spread as in a cluster that was created with so many shards.
+// choose returns the shards to split. With --all they are in ascending order, so that the slots end
+// up distributed as in a cluster that was created with the resulting number of shards.
 func (c *splitCmd) choose(shards []wire.PlacementShard) (chosen []wire.Shard, err error) {
 	ways := 0
 	for _, given := range []bool{c.Shard != nil, c.All, c.Largest, c.Busiest} {
@@ -98,7 +98,7 @@ func (c *splitCmd) by() wire.SplitBy {
 	return ""
 }
 
-// splitShard splits one shard and says how far it is.
+// splitShard splits one shard and prints the progress.
 func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy) error {
 	begun := time.Now()
 	split, err := kv.SplitShardBy(p.ctx, shard, by)
@@ -113,9 +113,9 @@ func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy
 		case err == nil:
 			answered = time.Now()
 		case p.ctx.Err() != nil:
-			return fmt.Errorf("interrupted; the split of shard %d goes on by itself", shard)
+			return fmt.Errorf("interrupted; the split of shard %d continues automatically", shard)
 		case time.Since(answered) > blockedFor:
-			return fmt.Errorf("nobody says how far the split of shard %d is; it goes on by itself: %w", shard, err)
+			return fmt.Errorf("cannot get the progress of the split of shard %d; the split continues automatically: %w", shard, err)
 		}
 		owns := err == nil && table.HasKeys(split.NewShard)
 		if owns && !handedOver {
@@ -128,7 +128,7 @@ func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy
 		}
 		if handedOver && !saidWhy && time.Since(begun) > usualSplitTime {
 			saidWhy = true
-			fmt.Fprintf(p.stdout, "  %s; the split goes on without this command, so you may end it\n", splitWaitsFor(p, kv, split.NewShard))
+			fmt.Fprintf(p.stdout, "  %s; the split continues without this command, so you may end it\n", splitWaitsFor(p, kv, split.NewShard))
 		}
 		await.Sleep(p.ctx, watchPause)
 	}
@@ -137,7 +137,7 @@ func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy
 // usualSplitTime is how long a split usually takes at most.
 const usualSplitTime = 5 * time.Second
 
-// splitWaitsFor says why the split that has made a shard is not finished.
+// splitWaitsFor describes what the split that created newShard is still waiting for.
 func splitWaitsFor(p *program, kv *client.Client, newShard wire.Shard) string {
 	plan, err := kv.Plan(p.ctx)
 	if err == nil {
@@ -150,11 +150,12 @@ func splitWaitsFor(p *program, kv *client.Client, newShard wire.Shard) string {
 	return fmt.Sprintf("waiting until each replica of shard %d has a snapshot", newShard)
 }
 
-// handoverTime says how long the keys of a new shard took no writes; "" if nobody knows.
+// handoverTime describes how long the split blocked writes to the keys of the new shard. It returns
+// "" if no replica reports that time.
 func handoverTime(p *program, kv *client.Client, shard wire.Shard) string {
 	status, err := kv.ClusterStatus(p.ctx)
 	if err != nil {
-		return "" // the split goes on without
+		return "" // the time is optional information
 	}
 	for _, s := range status.Shards {
 		for _, replica := range s.Replicas {

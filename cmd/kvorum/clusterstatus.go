@@ -37,7 +37,7 @@ func (c *statusCmd) Run(p *program) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(status)
 	}
-	checked := make(chan error, 1) // at the same time: each waits a second for a node that hangs
+	checked := make(chan error, 1) // check concurrently with Plan, because each of them waits a second for a node that hangs
 	go func() { checked <- c.checkEndpoints(p, status.Table) }()
 	plan, err := kv.Plan(p.ctx)
 	if err != nil {
@@ -46,8 +46,9 @@ func (c *statusCmd) Run(p *program) error {
 	return errors.Join(printStatus(p.stdout, p.line, status, plan), <-checked)
 }
 
-// checkEndpoints returns an error if an endpoint belongs to another cluster: a node that was
-// started without --join has one of its own, and clients would use one or the other.
+// checkEndpoints returns an error if one of the endpoints belongs to a different cluster. This
+// happens if a node was started without --join and so formed its own cluster. Clients with these
+// endpoints would then use either cluster.
 func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 	urls := c.urls()
 	if len(urls) < 2 {
@@ -63,7 +64,7 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 		}
 		table, err := kv.Table(p.ctx)
 		if err == nil && table.ID != known.ID {
-			errs = append(errs, fmt.Errorf("%s belongs to another cluster named %s: name only nodes of one; a node joins a cluster with an empty --data and --join", withoutUser(url), table.Cluster))
+			errs = append(errs, fmt.Errorf("%s belongs to another cluster named %s: name only nodes of one cluster; a node joins a cluster with an empty --data and --join", withoutUser(url), table.Cluster))
 		}
 		kv.Close()
 	}
@@ -107,7 +108,8 @@ func printStatus(w io.Writer, line commandLine, status wire.ClusterStatus, plan 
 	return printFindings(w, line, diagnosis.Findings(status, plan))
 }
 
-// printFindings returns an error if one of the findings is a failure.
+// printFindings prints the findings with their remedies. It returns an error if a finding is a
+// failure.
 func printFindings(w io.Writer, line commandLine, findings []diagnosis.Finding) error {
 	if len(findings) > 0 {
 		fmt.Fprintln(w)
@@ -161,7 +163,8 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"), strings.Join(names, " "), up, len(names), behind, keys, percentText(float64(shard.Slots)/float64(max(allSlots, 1))))
 }
 
-// percentText does not round to 0: a part of one slot can have most of the keys.
+// percentText formats a fraction as a percentage. It never rounds a positive fraction to 0, because
+// a few buckets of one slot can hold most of the keys.
 func percentText(share float64) string {
 	if 0 < share && share < 0.01 {
 		return "<1 %"

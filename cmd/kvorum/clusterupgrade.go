@@ -41,7 +41,8 @@ func (c *upgradeCheckCmd) Run(p *program) error {
 	return err
 }
 
-// listNodes fails if no node may be stopped.
+// listNodes prints for each node whether it may be stopped. It returns an error if no node may be
+// stopped.
 func listNodes(p *program, nodes []wire.PlacementNode) error {
 	slices.SortStableFunc(nodes, func(a, b wire.PlacementNode) int { return started(a).Compare(started(b)) })
 	out := tabwriter.NewWriter(p.stdout, 0, 4, 2, ' ', 0)

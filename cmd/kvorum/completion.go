@@ -46,7 +46,7 @@ type completeCmd struct {
 	Words []string `arg:"" optional:"" type:"words" help:"What was typed so far, up to the cursor."`
 }
 
-// Run prints what may stand in place of the last word.
+// Run prints the completions of the last word.
 func (c *completeCmd) Run(p *program, app *kong.Kong) error {
 	_, err := fmt.Fprint(p.stdout, strings.Join(completions(app.Model.Node, c.Words), ""))
 	return err

@@ -13,7 +13,8 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 )
 
-// defaultAddress is where clients look for a node, and where 'kvorum dev' has one.
+// defaultAddress is the default endpoint of client commands, and the address on which 'kvorum dev'
+// listens.
 const defaultAddress = "127.0.0.1:8080"
 
 // connection is how client commands reach the cluster.
@@ -26,8 +27,8 @@ type connection struct {
 	credentials `embed:""`
 }
 
-// urls completes endpoints that are only host:port or host. Without a port, it is the default port
-// of nodes.
+// urls returns the endpoints as URLs. It adds http:// to an endpoint without a scheme, and the
+// default port if that endpoint has no port either.
 func (c connection) urls() (urls []string) {
 	for _, endpoint := range c.Endpoint {
 		if !strings.Contains(endpoint, "://") {
@@ -45,7 +46,7 @@ func (c connection) open(change func(*client.Config)) (*client.Client, error) {
 	if c.Timeout == 0 {
 		return nil, cli.Usagef("--timeout 0s leaves no time: write one such as 10s")
 	}
-	if len(c.Endpoint) == 0 { // perhaps an unset variable: the client's default may be another cluster
+	if len(c.Endpoint) == 0 { // probably an unset variable; falling back to the default endpoint could reach the wrong cluster
 		return nil, cli.Usagef("--endpoint is empty: give at least one, such as %s", defaultAddress)
 	}
 	config := client.Config{
@@ -109,7 +110,7 @@ func asQuoted(text string, quoted bool) (string, error) {
 	return key, nil
 }
 
-// valueArgument is a VALUE on the command line, behind its key.
+// valueArgument is a KEY followed by a VALUE on the command line.
 type valueArgument struct {
 	keyArgument `embed:""`
 	Value       string `arg:"" help:"The value; @FILE: the content of the file; -: standard input."`
@@ -136,12 +137,12 @@ func (v valueArgument) read(p *program) ([]byte, error) {
 // writing holds the flags of all writes.
 type writing struct {
 	IfRevision     *uint64  `placeholder:"N" help:"Only if the key is at this revision."`
-	IdempotencyKey givenKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes (two under heavy load). Default: a random key."`
+	IdempotencyKey givenKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes (two under heavy load). Default: a random idempotency key."`
 }
 
-// givenKey is an idempotency key from the command line. An empty one is refused, because it usually
-// comes from a shell variable that was never set. If a random key replaced it, repeating the
-// command would execute the write again.
+// givenKey is an idempotency key from the command line. An empty value is rejected, because it
+// usually comes from a shell variable that was never set. If a random idempotency key were used
+// instead, repeating the command would execute the write again.
 type givenKey string
 
 // UnmarshalText implements encoding.TextUnmarshaler.

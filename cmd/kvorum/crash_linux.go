@@ -29,6 +29,6 @@ func crashOutput(stderr io.Writer) (log io.Writer, stuck func(bool)) {
 		if is {
 			from = int(null.Fd())
 		}
-		_ = syscall.Dup3(from, syscall.Stderr, 0) // at worst descriptor 2 stays what it was
+		_ = syscall.Dup3(from, syscall.Stderr, 0) // if this fails, descriptor 2 is unchanged
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/cli"
 )
 
-// credentials prove who the user is, and who the server has to be.
+// credentials holds the flags that authenticate the user and verify the server.
 type credentials struct {
 	TokenFile  string   `placeholder:"FILE" group:"connection" help:"File with the token to send. KVORUM_TOKEN can have the token itself."`
 	SecretFile string   `placeholder:"FILE" group:"connection" help:"File with the cluster's secret, for administration: whoever has it may do everything. A token takes precedence."`
@@ -25,7 +25,8 @@ type credentials struct {
 	Header     []string `sep:"none" placeholder:"NAME:VALUE" group:"connection" help:"Header to add to each request, for a proxy in between. Repeat it to add more."`
 }
 
-// apply sets what the flags and the environment say.
+// apply sets the token, the TLS configuration and the headers of config from the flags and the
+// environment.
 func (c *credentials) apply(config *client.Config) (err error) {
 	if config.Token, err = c.token(config.Endpoints); err != nil {
 		return err
@@ -63,7 +64,7 @@ func (c *credentials) token(endpoints []string) (string, error) {
 		return "", nil
 	}
 	if slices.ContainsFunc(endpoints, func(at string) bool { return !client.IsProtected(at) }) {
-		return "", nil // in a container the file is always given, and most commands do not need it
+		return "", nil // send no token instead of failing: containers always set the secret file, and most commands need no token
 	}
 	secrets, err := access.ReadSecrets(c.SecretFile)
 	if err != nil {
@@ -72,7 +73,8 @@ func (c *credentials) token(endpoints []string) (string, error) {
 	return secrets[0].AdminToken(), nil
 }
 
-// trustCluster accepts certificates that are signed by the cluster's secret, too.
+// trustCluster makes config trust the certificate authorities that are derived from the cluster's
+// secrets, in addition to those of the system.
 func (c *credentials) trustCluster(config *tls.Config) error {
 	secrets, err := access.ReadSecrets(c.SecretFile)
 	if err != nil {

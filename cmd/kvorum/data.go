@@ -47,7 +47,7 @@ func (c *updateCmd) Run(p *program) error {
 	err := c.store(p, c.valueArgument, slices.Concat([]client.Option{client.IfPresent()}, c.writing.options(), c.expiring.options()))
 	var failure *client.Error
 	if errors.As(err, &failure) {
-		failure.Operation = "update" // a put to the client
+		failure.Operation = "update" // the client library reports the operation as "put"
 		if errors.Is(err, client.ErrPreconditionFailed) && failure.Problem != nil && failure.Problem.Revision == 0 {
 			failure.Detail = "the key is absent: 'kvorum put' creates it"
 		}
@@ -55,7 +55,7 @@ func (c *updateCmd) Run(p *program) error {
 	return err
 }
 
-// store puts the value of v and says what came of it.
+// store writes the key and value of v and prints the result.
 func (c connection) store(p *program, v valueArgument, options []client.Option) error {
 	key, err := v.key()
 	if err != nil {
@@ -85,7 +85,7 @@ func (c connection) store(p *program, v valueArgument, options []client.Option) 
 // so that nobody takes it for a failed write.
 func (p *program) confirm(format string, a ...any) error {
 	if _, err := fmt.Fprintf(p.stdout, format, a...); err != nil {
-		return fmt.Errorf("the write is done, but standard output could not take the word of it: %w", err)
+		return fmt.Errorf("the write is done, but printing the confirmation failed: %w", err)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ type getCmd struct {
 	connection  `embed:""`
 }
 
-// Run prints a value as it is; on a terminal it ends the line.
+// Run prints a value unchanged. On a terminal it adds a final newline if the value has none.
 func (c *getCmd) Run(p *program) error {
 	key, err := c.key()
 	if err != nil {
@@ -112,7 +112,7 @@ func (c *getCmd) Run(p *program) error {
 	item, err := kv.Get(p.ctx, key)
 	var failure *client.Error
 	if errors.As(err, &failure) {
-		item.Receipt = failure.Receipt // that there is no such key has a receipt too
+		item.Receipt = failure.Receipt // a "not found" answer has a receipt too
 	}
 	if r := item.Receipt; c.Receipt && r.Node != "" {
 		fmt.Fprintf(p.stderr, "revision %d, shard %d, node %s, epoch %d, term %d, index %d, %s\n", item.Revision, r.Shard, r.Node, r.Epoch, r.Term, r.Index, r.ConsistencyHeader())

@@ -17,7 +17,7 @@ import (
 // setting is a value for a flag that was not given on the command line.
 type setting struct {
 	text  string
-	items []string // if text is a list of a file, joined by commas
+	items []string // the elements of a YAML list; text then holds them joined by commas
 	from  string   // "KVORUM_TIMEOUT", or "cluster.yaml, line 3"
 }
 
@@ -53,8 +53,8 @@ func decoder(read readText) kong.MapperFunc {
 	}
 }
 
-// readToken reads one value. An error names the place of the value if it was not on the command
-// line.
+// readToken parses one value. If the value came from the environment or from a file, an error names
+// that source.
 func readToken(v *kong.Value, token kong.Token, read readText, target reflect.Value) error {
 	given, ok := token.Value.(setting)
 	if !ok {
@@ -103,9 +103,10 @@ func parseBool(text string) (bool, error) {
 	return false, fmt.Errorf("%q: want true or false", text)
 }
 
-// readString keeps all bytes. An empty value is refused unless the flag allows it, because it
-// usually comes from a shell variable that was not set: --data "$DIR" would then mean a temporary
-// directory, and --idempotency-key "$ID" no key.
+// readString reads a string without changing any bytes. An empty value is rejected unless the flag
+// allows it, because it usually comes from a shell variable that was not set. Otherwise --data
+// "$DIR" would silently select a temporary directory, and --idempotency-key "$ID" would silently
+// drop the idempotency key.
 func readString(v *kong.Value, text string, target reflect.Value) error {
 	if text == "" && v.Flag != nil && !v.Tag.Has("empty") {
 		return fmt.Errorf("the value is empty: write one, or leave the flag out")
@@ -118,8 +119,9 @@ func readString(v *kong.Value, text string, target reflect.Value) error {
 }
 
 // readList adds values to a list. One text can hold several values separated by commas, and the
-// flag can be repeated. With the tag sep:"none" the text is one value, with its commas and spaces:
-// a shorter prefix would give a token more permissions.
+// flag can be repeated. With the tag sep:"none", the text is a single value including its commas
+// and spaces. Token prefixes need this, because a prefix that is cut short would grant more
+// permissions than intended.
 func readList(v *kong.Value, text string, target reflect.Value) error {
 	before, parts := target.Len(), []string{text}
 	if !keepsCommas(v) {
@@ -186,7 +188,8 @@ func numberOf(v *kong.Value, text string, bits int) (uint64, error) {
 	return uint64(size), nil
 }
 
-// errNoWholeNumber lets a flag that takes negative numbers name its own range.
+// errNoWholeNumber is a sentinel, so that flags that accept negative numbers can recognize the
+// error and state their own range.
 var errNoWholeNumber = errors.New("want a whole number")
 
 // wholeNumber reads decimal digits. Programs disagree about other notations (010 is 8 to some and
@@ -212,8 +215,8 @@ func wholeNumber(text string, bits int) (uint64, error) {
 	return 0, fmt.Errorf("%q: %w from 0 to %d", text, errNoWholeNumber, ^uint64(0)>>(64-bits))
 }
 
-// readDuration reads 500ms, 10s or 7d. A number without a unit is refused, because the user hardly
-// means nanoseconds.
+// readDuration reads a duration such as 500ms, 10s or 7d. A number without a unit is rejected,
+// because the user is unlikely to mean nanoseconds.
 func readDuration(_ *kong.Value, text string, target reflect.Value) error {
 	parsed, err := wire.ParseDuration(text)
 	if _, isNumber := strconv.ParseFloat(text, 64); err != nil && isNumber == nil {

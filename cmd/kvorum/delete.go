@@ -19,10 +19,10 @@ type deleteCmd struct {
 // Run deletes a key, or all keys with a prefix.
 func (c *deleteCmd) Run(p *program) error {
 	if (c.Key == "") == (c.Prefix == "") {
-		return cli.Usagef("give a key, or --prefix for all keys that begin alike")
+		return cli.Usagef("give a key, or --prefix for all keys with a prefix")
 	}
 	if c.Prefix != "" && len(c.options()) > 0 {
-		return cli.Usagef("--prefix takes no --if-revision and no --idempotency-key: it can be repeated")
+		return cli.Usagef("--prefix takes no --if-revision and no --idempotency-key: a delete by prefix is safe to repeat")
 	}
 	key, err := asQuoted(c.Key+c.Prefix, c.Quoted)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 
 type devCmd struct {
 	Listen string `default:"127.0.0.1:8080" help:"Where clients connect (default ${default})."`
-	Data   string `placeholder:"DIR" help:"Directory to keep the data in, to go on with it later. Without it a temporary one is used and removed at the end."`
+	Data   string `placeholder:"DIR" help:"Directory to keep the data in, to use it again later. Without it a temporary one is used and removed at the end."`
 	Nodes  int    `default:"3" help:"Number of nodes, 1 to 9. The same --data may be used with more nodes later (default ${default})."`
 
 	Insecure bool `help:"Let other machines connect, too: whoever reaches --listen may do everything."`
@@ -29,7 +29,7 @@ type devCmd struct {
 	Tuning     node.Tuning `embed:"" prefix:""`
 }
 
-// check finds what is wrong with the flags before anything is done with them.
+// check validates the flags without acting on them.
 func (c *devCmd) check() error {
 	_, err := c.newCluster.validate()
 	if err := errors.Join(err, c.limits.validate(), c.Timing.Validate(), c.Tuning.Validate()); err != nil {
@@ -106,7 +106,7 @@ func (c *devCmd) serve(p *program, dev *node.Dev, directory string) error {
 }
 
 func (c *devCmd) printAddresses(p *program, dev *node.Dev, url, directory string) {
-	kept := "go on with the same --data"
+	kept := "use the same --data to continue later"
 	if c.Data == "" {
 		kept = "temporary; keep it with --data DIR"
 	}
@@ -165,7 +165,8 @@ func awaitReady(p *program, dev *node.Dev, limit time.Duration) error {
 	}
 }
 
-// stillWaiting returns lines of at most 80 columns. The reason grows with the number of shards.
+// stillWaiting formats the reason for waiting in lines of at most 80 columns. The reason needs
+// wrapping because it grows with the number of shards.
 func stillWaiting(reason error) string {
 	text := &comment.Paragraph{Text: []comment.Text{comment.Plain(oneLine(reason))}}
 	printer := comment.Printer{TextPrefix: "  "}

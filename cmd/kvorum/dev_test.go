@@ -112,7 +112,7 @@ func TestDevClusterKeepsItsData(t *testing.T) {
 	do("auto split: off", exitOK, "cluster", "settings", "--auto-split", "off")
 	do("give 1, 3, 5 or 7", exitFailed, "cluster", "settings", "--replicas=4")
 	do("no node that can lead is in zone", exitFailed, "cluster", "settings", "--leader-zone=mars")
-	do("follows by itself", exitOK, "cluster", "settings", "--replicas=3", "--no-leader-zone")
+	do("applies the change automatically", exitOK, "cluster", "settings", "--replicas=3", "--no-leader-zone")
 	do("leads now", exitOK, "cluster", "transfer-leader", "--shard=2")
 	do("shard 2: n3: snapshot at index", exitOK, "cluster", "snapshot")
 	do("409", exitFailed, "cluster", "transfer-leader", "--shard=1", "--to=nobody")

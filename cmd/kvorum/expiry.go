@@ -101,7 +101,7 @@ func (e *expiry) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// expiring is for writes that may create a key.
+// expiring holds the expiry flags of writes that may create a key.
 type expiring struct {
 	TTL       *time.Duration `name:"ttl" xor:"expiry" placeholder:"DURATION" help:"Delete the key when the cluster has run for this time, such as 30s or 7d."`
 	ExpiresAt *deadline      `xor:"expiry" placeholder:"TIME" help:"Delete the key at this time, such as 2030-01-31T18:00:00Z. Without this or --ttl it does not expire."`

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// controllingTerminal is a file descriptor. Only the terminal's foreground process group may read
-// from it, so a command in a group of its own must become that group.
+// controllingTerminal is the file descriptor of the process's controlling terminal. Only the
+// terminal's foreground process group may read from the terminal. So a command that runs in its own
+// process group must be made the foreground group.
 type controllingTerminal int
 
 const noTerminal controllingTerminal = -1
@@ -31,16 +32,18 @@ func (t controllingTerminal) foreground() int {
 	return int(group)
 }
 
-// giveAtStart starts a command in the foreground if nobody else needs the terminal. In a script or
-// a pipeline others do, so there the command gets it only when it tries to use it.
+// giveAtStart makes cmd start in the foreground if no other process needs the terminal. In a script
+// or a pipeline other processes may need it, so there the command gets the terminal only when it
+// tries to use it; see share.
 func (t controllingTerminal) giveAtStart(cmd *exec.Cmd) {
 	if t.foreground() == os.Getpid() && isTerminal(cmd.Stdin) && isTerminal(cmd.Stdout) {
 		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, int(t)
 	}
 }
 
-// share continues a group in the foreground whenever its leader is stopped, by its use of the
-// terminal or by Ctrl-Z. When ended is closed, it takes the terminal back and returns.
+// share watches the leader of a process group. Whenever the leader is stopped, because it used the
+// terminal from the background or by Ctrl-Z, share moves the group to the foreground and continues
+// it. When ended is closed, share takes the terminal back and returns.
 func (t controllingTerminal) share(group int, ended <-chan struct{}) {
 	own := syscall.Getpgrp()
 	for {
@@ -54,23 +57,24 @@ func (t controllingTerminal) share(group int, ended <-chan struct{}) {
 			continue
 		}
 		if t.pass(own, group); t.foreground() == group {
-			_ = syscall.Kill(-group, syscall.SIGCONT) // an error: it has just ended
+			_ = syscall.Kill(-group, syscall.SIGCONT) // an error means that the group has just exited
 		}
 	}
 }
 
-// pass changes the foreground group if it is from.
+// pass hands the terminal's foreground from one process group to another. It does nothing unless
+// the first group is in the foreground.
 func (t controllingTerminal) pass(from, to int) {
 	if t.foreground() != from {
 		return
 	}
-	// A process in the background may do this only while it blocks SIGTTOU.
+	// A background process may change the foreground group only while it blocks SIGTTOU.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	var blocked, before unix.Sigset_t
 	blocked.Val[0] = 1 << (syscall.SIGTTOU - 1)
 	if unix.PthreadSigmask(unix.SIG_BLOCK, &blocked, &before) == nil {
-		_ = unix.IoctlSetPointerInt(int(t), unix.TIOCSPGRP, to) // an error: terminal or group are gone
+		_ = unix.IoctlSetPointerInt(int(t), unix.TIOCSPGRP, to) // an error means that the terminal or the group is gone
 		_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil)
 	}
 }

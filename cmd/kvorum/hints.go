@@ -35,11 +35,12 @@ var otherFlags = map[string]string{
 	"host": "endpoint", "hosts": "endpoint", "addr": "endpoint", "address": "endpoint", "url": "endpoint", "server": "endpoint", "port": "listen", "bind": "listen",
 	"nx": "if-absent", "xx": "if-present", "recursive": "prefix", "ex": "ttl", "expire": "ttl", "expires": "ttl", "expiry": "ttl", "lease": "ttl", "if-exists": "if-present", "if-not-exists": "if-absent", "create": "if-absent", "revision": "if-revision",
 	"data-dir": "data", "dir": "data", "node": "name", "id": "name", "peers": "join", "shard-count": "shards", "max": "limit", "count": "limit", "retries": "attempts", "deadline": "expires-at", "verbose": "log-level", "quiet": "log-level",
-	// with one dash: only -h is a flag here
+	// Short flags of other programs. The only short flag of kvorum is -h.
 	"v": "version", "c": "config", "e": "endpoint", "n": "limit", "p": "prefix", "t": "timeout", "d": "data",
 }
 
-// misplacedFlags maps a command with a flag that it lacks to the command that does what was meant.
+// misplacedFlags maps a command plus a flag that the command does not have to the command that the
+// user probably wants.
 var misplacedFlags = map[string]string{
 	"get --prefix": "list --prefix=PREFIX", "get --keys-only": "list --keys-only", "get --limit": "list --limit=N",
 	"get --ttl": "ttl KEY", "get --watch": "watch KEY", "list --watch": "watch --prefix=PREFIX",
@@ -88,7 +89,7 @@ func meantCommand(line commandLine, word string) string {
 func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error {
 	spelt, value, hasValue := strings.Cut(given, "=")
 	name := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(spelt, "-"), "_", "-"))
-	notOwn := fmt.Sprintf("--%s is no flag of 'kvorum %s'", name, strings.TrimSpace(l.name()))
+	notOwn := fmt.Sprintf("--%s is not a flag of 'kvorum %s'", name, strings.TrimSpace(l.name()))
 	if instead := misplacedFlags[l.name()+"--"+name]; instead != "" {
 		return fmt.Errorf("%s: use '%s'", notOwn, commandText(strings.Fields(instead)))
 	}
@@ -117,7 +118,7 @@ func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error
 		return errors.New(message)
 	}
 	asValue := commandText(slices.Concat(l.words, []string{"--"}, l.own, []string{given}))
-	return fmt.Errorf("%s; a value that begins with a dash goes behind --, as in: %s", message, asValue)
+	return fmt.Errorf("%s; a value that begins with a dash goes after --, as in: %s", message, asValue)
 }
 
 // tooMany returns the error for too many arguments. It suggests what the extra arguments may have
@@ -144,7 +145,8 @@ func (l commandLine) tooMany(most int) error {
 	return fmt.Errorf("unexpected argument %s: 'kvorum %s' takes %s", first, strings.TrimSpace(l.name()), takes)
 }
 
-// withExtraArgument returns the command line that has a use for one argument more than most.
+// withExtraArgument guesses the command line that the user meant by giving one argument more than
+// most, such as "list --prefix=P" for "list P". ok is false if there is no guess.
 func (l commandLine) withExtraArgument(most int) (meant commandLine, ok bool) {
 	extra, isOne := l.own[most], len(l.own) == most+1
 	switch strings.Join(l.words, " ") {
@@ -175,7 +177,7 @@ func nearest(word string, names []string) string {
 // misspelt returns the name that differs from word by one or two letters, or "".
 func misspelt(word string, names []string) string {
 	best, distance := "", 1+min(2, len(word)/3)
-	slices.Sort(names) // of two that are as near, always the same
+	slices.Sort(names) // makes the choice among equally close names deterministic
 	for _, name := range names {
 		if d := editDistance(word, name); d < distance {
 			best, distance = name, d

@@ -63,7 +63,7 @@ func (c *importCmd) Run(p *program) error {
 		return err
 	}
 	if state.Line > 0 {
-		fmt.Fprintf(p.stderr, "going on after line %d, as %s says\n", state.Line, c.Progress)
+		fmt.Fprintf(p.stderr, "resuming after line %d, as %s says\n", state.Line, c.Progress)
 	}
 	started := time.Now()
 	failure := job.Run(p.ctx, newMeter(p.stderr, "importing", "lines stored", size))
@@ -96,9 +96,9 @@ func (c *importCmd) report(p *program, now, before importer.State, took time.Dur
 	fmt.Fprintln(p.stdout)
 	switch {
 	case failure != nil && c.Progress != "":
-		return fmt.Errorf("import stopped; all is stored up to line %d, run the same command again to go on: %w", now.Line, failure)
+		return fmt.Errorf("import stopped; all is stored up to line %d, run the same command again to continue: %w", now.Line, failure)
 	case failure != nil:
-		return fmt.Errorf("import stopped; all is stored up to line %d (with --progress FILE the command could go on there): %w", now.Line, failure)
+		return fmt.Errorf("import stopped; all is stored up to line %d (with --progress FILE the command could resume from there): %w", now.Line, failure)
 	case refused > 0:
 		return fmt.Errorf("%s refused", counted(refused, "line was", "lines were"))
 	}

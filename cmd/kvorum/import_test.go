@@ -168,7 +168,7 @@ func TestImportResumesWithoutRepeating(t *testing.T) {
 	}
 	args := []string{"import", "--lines", words, "--progress", progress, "--batch=50", "--retry-for=300ms", "--attempts=1", "--endpoint", url}
 	stdout, stderr, code := kvorum(t, "", args...)
-	if code != exitUnknown || !strings.Contains(stderr, "run the same command again to go on") {
+	if code != exitUnknown || !strings.Contains(stderr, "run the same command again to continue") {
 		t.Fatal(stdout, stderr, code)
 	}
 	first := readProgress(t, progress)
@@ -177,7 +177,7 @@ func TestImportResumesWithoutRepeating(t *testing.T) {
 	}
 	s.set(func(s *fakeStore) { s.before = nil })
 	stdout, stderr, code = kvorum(t, "", args...)
-	if code != exitOK || !strings.Contains(stderr, "going on after line "+strconv.FormatInt(first.Line, 10)) || !strings.Contains(stdout, "5000 stored, 0 refused with the earlier runs") {
+	if code != exitOK || !strings.Contains(stderr, "resuming after line "+strconv.FormatInt(first.Line, 10)) || !strings.Contains(stdout, "5000 stored, 0 refused with the earlier runs") {
 		t.Fatal(stdout, stderr, code)
 	}
 	s.checkWords(t, 5000)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// afterInterrupt limits how long a command may run after an interrupt. Normally it ends at once. It
-// can only exceed this if it writes to an output that nobody reads.
+// afterInterrupt limits how long a command may run after an interrupt. A command normally ends at
+// once, and reaches this limit only if it is blocked writing to an output that nobody reads.
 const afterInterrupt = 3 * time.Second
 
 // runClient returns the exit code of the command, or exitUnknown if the command was interrupted and
@@ -19,8 +19,8 @@ func runClient(ctx context.Context, command func() int) int {
 	return exitUnknown
 }
 
-// untilInterrupted returns the result of f, or false if the program was interrupted and f does not
-// return. The goroutine of f then ends with the process.
+// untilInterrupted returns the result of f. ended is false if the program was interrupted and f did
+// not return within afterInterrupt. The goroutine of f is then left to end with the process.
 func untilInterrupted[T any](ctx context.Context, f func() T) (result T, ended bool) {
 	done := make(chan T, 1)
 	go func() { done <- f() }()
@@ -43,9 +43,9 @@ func untilInterrupted[T any](ctx context.Context, f func() T) (result T, ended b
 type interruptible struct {
 	ctx    context.Context
 	in     io.Reader
-	done   chan readResult // buffered: a read given up must not hang for ever
+	done   chan readResult // buffered, so that the goroutine of an abandoned read does not block forever
 	buffer []byte
-	rest   []byte // of buffer, read and not handed out
+	rest   []byte // the part of buffer that has been read but not yet returned
 	err    error
 }
 
@@ -70,7 +70,7 @@ func (r *interruptible) Read(p []byte) (int, error) {
 		case result := <-r.done:
 			r.rest, r.err = r.buffer[:result.n], result.err
 		case <-r.ctx.Done():
-			r.err = context.Cause(r.ctx) // for good: the read under way has the buffer
+			r.err = context.Cause(r.ctx) // the error is permanent, because the abandoned read still owns the buffer
 		}
 	}
 	n := copy(p, r.rest)

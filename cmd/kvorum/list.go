@@ -15,8 +15,8 @@ type listCmd struct {
 	Prefix     string `empty:"" placeholder:"KEY" help:"Only keys with this prefix."`
 	Start      string `empty:"" placeholder:"KEY" help:"Only keys from this one on."`
 	End        string `empty:"" placeholder:"KEY" help:"Only keys below this one."`
-	Delimiter  string `placeholder:"TEXT" help:"Print keys that have this text after the prefix only up to it, and once: like directories."`
-	Quoted     bool   `help:"A prefix, start, end or delimiter in double quotes is written as this command prints keys: \"a\\x00\"."`
+	Delimiter  string `placeholder:"TEXT" help:"Group keys like directories: cut each key after the first TEXT that follows the prefix, and print each result once."`
+	Quoted     bool   `help:"Read a prefix, start, end or delimiter in double quotes as this command prints keys: \"a\\x00\"."`
 	Reverse    bool   `help:"Begin with the greatest key."`
 	Limit      int    `placeholder:"N" help:"Maximum number of keys."`
 	KeysOnly   bool   `help:"Print no values."`

@@ -72,7 +72,7 @@ func (c *lockCmd) Run(p *program) error {
 }
 
 func (c *lockCmd) acquire(ctx context.Context, kv *client.Client) (*lock.Lock, error) {
-	host, _ := os.Hostname() // only for people who look who has the lock
+	host, _ := os.Hostname() // only used to tell people who holds the lock
 	options := lock.Options{TTL: c.TTL, Value: fmt.Sprintf("process %d on %s", os.Getpid(), host)}
 	if c.Wait == nil {
 		return lock.Acquire(ctx, kv, c.Name, options)
@@ -80,7 +80,8 @@ func (c *lockCmd) acquire(ctx context.Context, kv *client.Client) (*lock.Lock, e
 	if *c.Wait == 0 {
 		return lock.TryAcquire(ctx, kv, c.Name, options)
 	}
-	// --wait may be shorter than a request takes. The first attempt has the time of any operation.
+	// --wait may be shorter than one request takes. So the first attempt gets at least --timeout,
+	// like any other operation.
 	end := time.Now().Add(*c.Wait)
 	trying, cancel := context.WithTimeout(ctx, max(*c.Wait, c.Timeout))
 	defer cancel()
@@ -144,14 +145,14 @@ func (c *lockCmd) supervise(group *processGroup, signals <-chan os.Signal, lost 
 		case <-check:
 		case received := <-signals:
 			if running && !asksToEnd(received) {
-				_ = group.cmd.Process.Signal(received) // an error: it has just ended
+				_ = group.cmd.Process.Signal(received) // an error means that the process has just exited
 			} else {
 				group.signal(received.(syscall.Signal))
 			}
 		case <-lost:
 			lost, result = nil, errLockLost
 			group.signal(syscall.SIGTERM)
-			kill = time.After(c.TTL / 20) // another one can have the lock after a tenth of the TTL
+			kill = time.After(c.TTL / 20) // another process can get the lock after a tenth of the TTL
 		case <-kill:
 			group.signal(syscall.SIGKILL)
 		}
@@ -159,14 +160,15 @@ func (c *lockCmd) supervise(group *processGroup, signals <-chan os.Signal, lost 
 	return result
 }
 
-// asksToEnd reports whether a signal is meant for child processes, too. Others, such as SIGHUP,
-// often tell the command to reload something, and would end children that do not expect them.
+// asksToEnd reports whether a signal asks for termination, and so should also go to the command's
+// child processes. Other signals, such as SIGHUP, often tell the command to reload something, and
+// would kill children that do not expect them.
 func asksToEnd(s os.Signal) bool {
 	return s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGQUIT
 }
 
-// commandResult makes this program end like the command: with 128 and the signal that ended it, as
-// shells do it.
+// commandResult converts the command's result into the exit code of this program. If a signal
+// killed the command, the exit code is 128 plus the signal number, as in shells.
 func commandResult(err error) error {
 	var failed *exec.ExitError
 	if !errors.As(err, &failed) {
@@ -178,7 +180,8 @@ func commandResult(err error) error {
 	return cli.ExitError{Code: failed.ExitCode()}
 }
 
-// outlivesInterrupt reports whether a command ends by itself some time after an interrupt.
+// outlivesInterrupt reports whether a command may keep running for any time after an interrupt.
+// This is true for 'kvorum lock', which waits for its child command.
 func outlivesInterrupt(command *kong.Context) bool {
 	return command.Selected() != nil && command.Selected().Name == "lock"
 }

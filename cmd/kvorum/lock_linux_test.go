@@ -33,8 +33,8 @@ func TestLockRunsCommand(t *testing.T) {
 	}{
 		"output, token, code": {nil, `test "$KVORUM_LOCK_TOKEN" -gt 0 && cat && exit 7`, "in", "in", "", 7},
 		"ended by a signal":   {nil, "kill -9 $$", "", "", "", 137},
-		"held, no wait":       {nil, nested + " --wait=0s -- echo no", "", "", `lock "a": another one has the lock: process `, exitNotMatched},
-		"held, short wait":    {nil, nested + " --wait=2s -- echo no", "", "", `lock "a": another one has the lock: process `, exitNotMatched},
+		"held, no wait":       {nil, nested + " --wait=0s -- echo no", "", "", `lock "a": another process has the lock: process `, exitNotMatched},
+		"held, short wait":    {nil, nested + " --wait=2s -- echo no", "", "", `lock "a": another process has the lock: process `, exitNotMatched},
 		"condition":           {nil, `printf '{"compare":[%s],"then":[{"op":"get","key":"b"}]}' "$KVORUM_LOCK_CONDITION" | TEST_IS_KVORUM=1 ` + ownProgram(t) + " txn --endpoint=" + url + " >/dev/null", "", "", "", 0},
 		"a child of it, lost": {[]string{"--ttl=300ms"}, "curl -s -X DELETE " + url + "/v1/kv/lock:a; sh -c 'while :; do :; done'; true", "", "", "the lock was lost", exitFailed},
 		"the lock is lost":    {[]string{"--ttl=300ms"}, "curl -s -X DELETE " + url + "/v1/kv/lock:a; read never", "", "", "the lock was lost", exitFailed},

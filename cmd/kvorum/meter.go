@@ -34,13 +34,13 @@ func newMeter(w io.Writer, doing, done string, size int64) bulk.Meter {
 type barMeter struct {
 	w        io.Writer
 	done     string
-	progress *nodelog.Writer // the same output
+	progress *nodelog.Writer // a non-blocking writer to w
 	bar      *progressbar.ProgressBar
 }
 
 func (m *barMeter) Show(stored, offset int64) {
 	m.bar.Describe(fmt.Sprintf("%d %s", stored, m.done))
-	_ = m.bar.Set64(offset) // a file that grows past its size: the bar stays full
+	_ = m.bar.Set64(offset) // fails if the file has grown beyond its initial size; the bar then stays full
 }
 
 func (m *barMeter) Say(text string) {
@@ -61,7 +61,7 @@ const plainEvery = 5 * time.Second
 type plainMeter struct {
 	w             io.Writer
 	done          string
-	progress      *nodelog.Writer // the same output
+	progress      *nodelog.Writer // a non-blocking writer to w
 	size          int64
 	started, last time.Time
 }

@@ -17,15 +17,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasOwnGroup is true: signals that a terminal sends to this program do not reach the command.
+// hasOwnGroup is true because the command runs in its own process group. Signals that a terminal
+// sends to this program therefore do not reach the command.
 const hasOwnGroup = true
 
-// processGroup is a command with its child processes. The kernel kills them all when this program
-// ends, also by kill -9.
+// processGroup is a command together with its child processes. The kernel kills them all when this
+// program exits, even if this program is killed with SIGKILL.
 //
-// For this, the program holds both ends of a pipe. When one end is closed, the kernel signals the
-// owner of the other: see O_ASYNC, F_SETOWN and F_SETSIG in fcntl(2). The owner of both is the
-// group, and the signal is SIGKILL. A helper process could be killed together with this one.
+// To achieve this, the program holds both ends of a pipe. When one end is closed, the kernel sends
+// a signal to the owner of the other end; see O_ASYNC, F_SETOWN and F_SETSIG in fcntl(2). The
+// process group is made the owner of both ends, and the signal is set to SIGKILL. A watchdog
+// process would be less reliable, because it could be killed together with this program.
 type processGroup struct {
 	cmd      *exec.Cmd
 	pipe     [2]int
@@ -39,12 +41,14 @@ const groupLeaderName = "kvorum-lock-command"
 // startGroup starts a command in a new process group. The caller must close the group.
 func startGroup(cmd *exec.Cmd) (*processGroup, error) {
 	g := &processGroup{cmd: cmd, dropped: make(chan os.Signal, 1)}
-	// The pipe is inherited. cmd.ExtraFiles would replace files that users pass to the command.
+	// The child inherits the pipe directly. cmd.ExtraFiles would overwrite file descriptors that
+	// the user passes to the command.
 	if err := syscall.Pipe(g.pipe[:]); err != nil {
 		return nil, fmt.Errorf("create a pipe: %w", err)
 	}
-	// If job control suspended this program, the command would go on while nobody renews its lock.
-	// The signals are caught and dropped, because the command would inherit ignored ones.
+	// If job control suspended this program, the command would keep running while nobody renews its
+	// lock. So catch and drop the stop signals. They must not be ignored instead, because the
+	// command would inherit that setting.
 	signal.Notify(g.dropped, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	cmd.Args = append([]string{groupLeaderName, strconv.Itoa(g.pipe[0]), strconv.Itoa(g.pipe[1]), cmd.Path}, cmd.Args...)
 	cmd.Path, cmd.SysProcAttr = "/proc/self/exe", &syscall.SysProcAttr{Setpgid: true}
@@ -59,9 +63,10 @@ func startGroup(cmd *exec.Cmd) (*processGroup, error) {
 	return g, nil
 }
 
-// execIfGroupLeader returns only if this process was not started by startGroup. Otherwise it makes
-// the new group the owner of the pipe, and then executes the command. The parent could set the
-// owner only when the command already runs, and might be killed before that.
+// execIfGroupLeader returns at once unless this process was started by startGroup. In that case it
+// makes the new process group the owner of the pipe, and then replaces this process with the
+// command. The child has to do this, because the parent could set the owner only after the command
+// has started, and might be killed before then.
 func execIfGroupLeader() {
 	if len(os.Args) < 5 || os.Args[0] != groupLeaderName {
 		return
@@ -106,7 +111,7 @@ func (g *processGroup) wait() error {
 func (g *processGroup) close() {
 	signal.Stop(g.dropped)
 	for _, fd := range []int{g.pipe[0], g.pipe[1], int(g.terminal)} {
-		_ = syscall.Close(fd) // an error: there is no terminal
+		_ = syscall.Close(fd) // fails only if there is no terminal
 	}
 }
 
@@ -114,7 +119,7 @@ func (g *processGroup) close() {
 // belong to another user.
 func (g *processGroup) signal(s syscall.Signal) {
 	_ = syscall.Kill(-g.cmd.Process.Pid, s)
-	if asksToEnd(s) { // a stopped process would not handle it
+	if asksToEnd(s) { // continue stopped processes, so that they can handle the signal
 		_ = syscall.Kill(-g.cmd.Process.Pid, syscall.SIGCONT)
 	}
 }
@@ -126,7 +131,7 @@ func (g *processGroup) runs() bool {
 	if errors.Is(syscall.Kill(-group, 0), syscall.ESRCH) {
 		return false
 	}
-	// The second look finds a process that was started during the first one.
+	// Scan twice, to find a process that was started during the first scan.
 	zombies := onlyZombies(group)
 	return len(zombies) == 0 || !slices.Equal(zombies, onlyZombies(group))
 }
@@ -139,7 +144,7 @@ func onlyZombies(group int) (zombies []string) {
 		if p.group != strconv.Itoa(group) {
 			continue
 		}
-		if p.state != "Z" || p.threads != "1" { // the state is that of the first thread
+		if p.state != "Z" || p.threads != "1" { // the state describes only the main thread; other threads may still run
 			return nil
 		}
 		zombies = append(zombies, file)

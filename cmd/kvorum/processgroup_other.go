@@ -10,14 +10,15 @@ import (
 // hasOwnGroup is false: the command stays in the process group of this program.
 const hasOwnGroup = false
 
-// processGroup reaches only the command itself.
+// processGroup controls only the command itself on this system, not its child processes.
 type processGroup struct{ cmd *exec.Cmd }
 
 func startGroup(cmd *exec.Cmd) (*processGroup, error) { return &processGroup{cmd}, cmd.Start() }
 
 func execIfGroupLeader() {}
 
-// signal ignores an error: the command has just ended.
+// signal sends s to the command. An error is ignored, because it means that the command has just
+// exited.
 func (g *processGroup) signal(s syscall.Signal) { _ = g.cmd.Process.Signal(s) }
 
 func (g *processGroup) wait() error { return g.cmd.Wait() }

@@ -30,7 +30,7 @@ func shellWord(s string) string {
 		case c == '\'' || c == '\\':
 			b.WriteString(`\` + string(c))
 		case c < ' ' || c > '~':
-			fmt.Fprintf(&b, `\%03o`, c) // octal, as three digits always end it
+			fmt.Fprintf(&b, `\%03o`, c) // an octal escape ends after three digits, so it cannot absorb the next character
 		default:
 			b.WriteByte(c)
 		}
@@ -58,7 +58,7 @@ func commandText(args []string) string {
 // programName returns the name by which this program was called, for messages that suggest a
 // command.
 func programName() string {
-	if strings.Contains(os.Args[0], "/go-build") { // a file that is gone with the process
+	if strings.Contains(os.Args[0], "/go-build") { // 'go run' deletes its temporary binary when the process exits
 		return "go run ./cmd/kvorum"
 	}
 	return shellWord(os.Args[0])
@@ -77,9 +77,9 @@ func isPrintable(s string) bool {
 	return true
 }
 
-// printable returns a key or a value on one line. Texts with control characters or a leading double
-// quote are quoted as in Go and JSON, so that different texts always look different. Invalid UTF-8
-// is quoted only for people: programs get the original bytes.
+// printable returns a key or a value as one line. A text that is empty, has control characters or
+// begins with a double quote is quoted as in Go, so that different texts always look different.
+// Invalid UTF-8 is quoted only if forPeople is set; programs get the original bytes.
 func printable(s string, forPeople bool) string {
 	control := strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
 	if s == "" || s[0] == '"' || control || forPeople && !isPrintable(s) {

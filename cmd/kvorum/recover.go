@@ -71,7 +71,7 @@ func (c *recoverCmd) checkOutputIsOutside() error {
 		parent, err = filepath.EvalSymlinks(parent)
 	}
 	for last := ""; err == nil && parent != last; last, parent = parent, filepath.Dir(parent) {
-		above, _ := os.Stat(parent) // SameFile is false without it
+		above, _ := os.Stat(parent) // after an error, SameFile returns false
 		for _, directory := range c.Directories {
 			if data, _ := os.Stat(directory); os.SameFile(above, data) {
 				return cli.Usagef("--output is inside the data directory %s, which must not change: name another place", directory)

@@ -16,15 +16,15 @@ import (
 	"github.com/kvorum/kvorum/internal/node/nodelog"
 )
 
-// runningSettings are the flags of a running server. They can be read again: some then change at
-// once, others need a restart.
+// runningSettings holds the flags of a running server, and can reload them. Changes to some flags
+// take effect at once; others need a restart.
 type runningSettings struct {
 	args []string // of the command line
 	log  *nodelog.Log
 	mu   struct {
 		sync.Mutex // guards the rest
 		running    map[string]any
-		changes    map[string]func(value any) // by the name of the flag that can change at once
+		changes    map[string]func(value any) // for each flag that can change without a restart, the function that applies a new value
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// howToRepeat returns a command that finds out the result of a write whose outcome is unknown. It
-// is the same write with the same idempotency key, so it is executed only once, and returns the
-// first result. It is "" if there is nothing to repeat.
+// howToRepeat returns advice for a write whose outcome is unknown: a command that repeats the write
+// with the same idempotency key. The write is then executed at most once, and the command reports
+// the result of that execution. howToRepeat returns "" for all other errors.
 func howToRepeat(err error, line commandLine) string {
 	var failure *client.Error
 	if !errors.As(err, &failure) || failure.Outcome != wire.Unknown || failure.IdempotencyKey == "" {

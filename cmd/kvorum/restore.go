@@ -75,8 +75,8 @@ func (c *restoreCmd) options(p *program) restore.Options {
 	}
 }
 
-// openTwice is openInput for what is read twice. What can be read only once, such as standard
-// input, is copied to a temporary file, which Close removes.
+// openTwice is like openInput, but returns a file that can be read twice. Input that can be read
+// only once, such as standard input, is copied to a temporary file, which Close removes.
 func openTwice(p *program, path string) (file io.ReadSeekCloser, size int64, err error) {
 	in, size, err := openInput(p, path)
 	if err != nil {

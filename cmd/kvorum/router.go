@@ -29,7 +29,7 @@ type routerCmd struct {
 	logging  `embed:"" set:"log_level=info"`
 }
 
-// check finds what is wrong with the flags before anything is done with them.
+// check validates the flags without acting on them.
 func (c *routerCmd) check() error {
 	if err := c.Timing.Validate(); err != nil {
 		return cli.UsageError{Err: err}

@@ -98,7 +98,7 @@ func (p *program) input() io.Reader {
 	return &interruptible{ctx: p.ctx, in: p.stdin, done: make(chan readResult, 1)}
 }
 
-// printable writes a key or a value on one line of the output.
+// printable formats a key or a value for one line of standard output.
 func (p *program) printable(s string) string { return printable(s, isTerminal(p.stdout)) }
 
 // run does everything that main does, except ending the process. It returns the exit code.

@@ -86,7 +86,7 @@ func TestWrongUsageExitsWith2(t *testing.T) {
 		"nothing to delete": {"delete", "give a key, or --prefix", exitUsage},
 		"key and prefix":    {"delete k --prefix=k", "give a key, or --prefix", exitUsage},
 		"prefix, no prefix": {"delete --prefix=", "the value is empty", exitUsage},
-		"prefix at once":    {"delete --prefix=k --if-revision=3", "it can be repeated", exitUsage},
+		"prefix at once":    {"delete --prefix=k --if-revision=3", "is safe to repeat", exitUsage},
 		"half a step":       {"incr k --by=0.5", "want a whole number", exitUsage},
 		"step with a unit":  {"incr k --by=-1k", `"-1k": want a whole number from -9223372036854775808 to`, exitUsage},
 		"two conditions":    {"put k v --if-absent --if-present", "can't be used together", exitUsage},
@@ -223,7 +223,7 @@ func TestCommandLineWinsOverEnvironmentAndFile(t *testing.T) {
 	check("environment")
 	check("flag", "--endpoint", fromFlag)
 
-	for text, want := range map[string]string{"endpont: x": `"endpont" is no flag`, "timeout: [": "yaml", "timeout: soon": `"soon" is no duration`, "timeout: 5": "5 has no unit: write 5s", "timeout: -5s": "negative", "if-absent: true": "give --if-absent on the command line", "config: x": "config", "version: true": "version", "timeout: 1s\ntimeout: 2s": "timeout", "help: true": "help"} {
+	for text, want := range map[string]string{"endpont: x": `"endpont" is not a flag`, "timeout: [": "yaml", "timeout: soon": `"soon" is no duration`, "timeout: 5": "5 has no unit: write 5s", "timeout: -5s": "negative", "if-absent: true": "give --if-absent on the command line", "config: x": "config", "version: true": "version", "timeout: 1s\ntimeout: 2s": "timeout", "help: true": "help"} {
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ type serveCmd struct {
 	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"Replace the replicas of a node that is unreachable for this long."`
 
 	SplitBytes byteSize      `hidden:"" placeholder:"SIZE" help:"A shard of this size is split if another node has room for a half. Default: a quarter of a node's capacity, at least 8MiB."`
-	SplitLoad  int64         `default:"5000" hidden:"" help:"A shard whose leader has so many operations a second is split if another node can take half of them."`
+	SplitLoad  int64         `default:"5000" hidden:"" help:"A shard whose leader has this many operations a second is split if another node can take half of them."`
 	SplitAfter time.Duration `default:"5m" hidden:"" help:"How long --split-load must last."`
 
 	security `embed:""`
@@ -40,7 +40,7 @@ type serveCmd struct {
 	Tuning   node.Tuning `embed:"" prefix:""`
 }
 
-// newCluster is chosen when a cluster is created. Later these flags have no effect.
+// newCluster holds the flags that apply only when a cluster is created. Later they have no effect.
 type newCluster struct {
 	Shards       uint32 `default:"3" group:"cluster" placeholder:"N" help:"Number of shards of a new cluster (default ${default})."`
 	Replicas     uint32 `default:"3" group:"cluster" placeholder:"N" help:"Voting replicas of each shard of a new cluster: 1, 3, 5 or 7 (default ${default})."`
@@ -75,7 +75,8 @@ type limits struct {
 	ShutdownGrace    time.Duration `default:"9s" group:"timing" help:"Time for a graceful stop (SIGTERM or Ctrl-C)."`
 }
 
-// leastQuota is less than any node needs: a smaller number lacks its unit.
+// leastQuota is the smallest accepted --memory-quota. Every node needs more, so a smaller number
+// means that the user forgot the unit.
 const leastQuota = 1 << 20
 
 func (l limits) validate() error {
@@ -128,13 +129,13 @@ func (c *serveCmd) config() (node.Config, error) {
 	return config, nil
 }
 
-// check finds what is wrong with the flags before anything is done with them.
+// check validates the flags without acting on them.
 func (c *serveCmd) check() error {
 	_, err := c.config()
 	return err
 }
 
-// Run serves until a signal comes or the node can't go on.
+// Run serves until a signal arrives or the node fails.
 func (c *serveCmd) Run(p *program) error {
 	config, err := c.config()
 	if err != nil {

@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	// afterGrace is what a server that hangs gets beyond --shutdown-grace before the process ends
-	// without it.
+	// afterGrace is how long the process waits for a hanging server after --shutdown-grace has
+	// passed. Then the process exits anyway.
 	afterGrace = 500 * time.Millisecond
-	// flushTime is the time for what was written and is not out yet when the process ends.
+	// flushTime is how long the process waits at exit for buffered output to be written.
 	flushTime = 250 * time.Millisecond
-	// flushTimeAfterQuit is the same after SIGQUIT, when there is much to read.
+	// flushTimeAfterQuit replaces flushTime after SIGQUIT, when the output includes the stacks of
+	// all goroutines.
 	flushTimeAfterQuit = time.Second
 )
 
@@ -34,7 +35,7 @@ type server struct {
 	settings *runningSettings
 	grace    atomic.Int64       // --shutdown-grace
 	quit     chan struct{}      // closed by SIGQUIT
-	end      context.CancelFunc // as SIGTERM does
+	end      context.CancelFunc // starts the shutdown, as SIGTERM does
 }
 
 // logger returns the log of the server.
@@ -97,21 +98,21 @@ func (s *server) run(ctx context.Context, command func() error) error {
 	case <-s.quit:
 		return errQuit
 	case <-time.After(time.Duration(s.grace.Load()) + afterGrace):
-		return errors.New("stopped, but not in good order: something still hung when --shutdown-grace was over")
+		return errors.New("stopped, but not cleanly: something still hung when --shutdown-grace was over")
 	}
 }
 
 // errQuit is the error of a server that got SIGQUIT.
-var errQuit = errors.New("ended at once by SIGQUIT; what all goroutines were doing stands above")
+var errQuit = errors.New("ended at once by SIGQUIT; the stacks of all goroutines are printed above")
 
 // close calls stop, which ends the node or router in an orderly way. It gives up after
 // --shutdown-grace.
 func (s *server) close(stop func(context.Context) error) error {
-	s.end() // limits the time from now on, even if no signal came
+	s.end() // start the shutdown timer in run, even if no signal arrived
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(s.grace.Load()))
 	defer cancel()
 	if err := stop(ctx); err != nil {
-		return fmt.Errorf("stopped, but not in good order: %w", err)
+		return fmt.Errorf("stopped, but not cleanly: %w", err)
 	}
 	return nil
 }

@@ -37,9 +37,10 @@ func nameVariables(k *kong.Kong) error {
 	})
 }
 
-// hideVariables removes the names of the variables from the model, so that only the resolver reads
-// them. kong would accept an empty variable as a value, and an error could not say that the value
-// came from the environment. The help names them: for each flag, or once for a server.
+// hideVariables removes the names of the environment variables from kong's model, so that only our
+// resolver reads the variables. kong would accept an empty variable as a value, and its errors
+// could not say that a value came from the environment. hideVariables adds the names to the help
+// instead: to each flag of a client command, and as one general note for a server.
 func hideVariables(k *kong.Kong) error {
 	return eachFlag(k.Model.Node, func(command *kong.Node, flag *kong.Flag) {
 		flag.Tag.Envs = nil
@@ -147,8 +148,9 @@ func resolver(file map[string]setting) kong.Resolver {
 	})
 }
 
-// endpointOfServer returns where a server with these settings is reached from its own machine.
-// Without a port in "listen" the text is empty. The scheme follows internal/node/protection.go.
+// endpointOfServer returns the URL at which a server with these settings can be reached from its
+// own machine. The text is empty if the setting "listen" has no fixed port. The choice between HTTP
+// and HTTPS must match internal/node/protection.go.
 func endpointOfServer(lookUp func(name string) setting) setting {
 	listen := lookUp("listen")
 	host, port, err := net.SplitHostPort(listen.text)

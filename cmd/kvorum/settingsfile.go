@@ -38,7 +38,7 @@ func parseSettings(raw []byte, file string, app *kong.Node) (map[string]setting,
 		return nil, err
 	}
 	if top.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("line %d: want lines such as 'timeout: 5s', with a space behind the colon", top.Line)
+		return nil, fmt.Errorf("line %d: want lines such as 'timeout: 5s', with a space after the colon", top.Line)
 	}
 	names, lines := settingNames(app), map[string]int{}
 	given := map[string]setting{}
@@ -56,7 +56,7 @@ func parseSettings(raw []byte, file string, app *kong.Node) (map[string]setting,
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", value.Line, flag.Name, err)
 		}
-		if text := strings.Join(texts, ","); text != "" { // as with an empty variable: nothing is given
+		if text := strings.Join(texts, ","); text != "" { // an empty value counts as not given, like an empty environment variable
 			given[flag.Name] = setting{text: text, items: texts, from: fmt.Sprintf("%s, line %d", file, name.Line)}
 		}
 	}
@@ -123,11 +123,11 @@ func textOf(node *yaml.Node) (string, error) {
 	case node.Kind == yaml.SequenceNode:
 		return "", errors.New("this flag takes one value, not a list")
 	case node.Kind != yaml.ScalarNode:
-		return "", errors.New("want text, not names with values of their own")
+		return "", errors.New("want text, not a nested map")
 	case strings.HasPrefix(node.Tag, "!!binary") || strings.HasPrefix(node.Tag, "!") && !strings.HasPrefix(node.Tag, "!!"):
 		return "", fmt.Errorf("tags such as %s are not read: write the value as on the command line", node.Tag)
 	case node.Tag == "!!null" && node.Value != "":
-		return "", fmt.Errorf("%s is nothing to YAML: leave the line out, or write \"%s\" if you mean the word", node.Value, node.Value)
+		return "", fmt.Errorf("%s means null in YAML: leave the line out, or write \"%s\" if you mean the word", node.Value, node.Value)
 	}
 	return strings.TrimSpace(node.Value), nil
 }
@@ -141,7 +141,7 @@ type names struct {
 
 func settingNames(app *kong.Node) names {
 	all := names{settings: map[string]*kong.Flag{}, arguments: map[string]bool{}}
-	_ = eachFlag(app, func(_ *kong.Node, flag *kong.Flag) { // no error comes from inside
+	_ = eachFlag(app, func(_ *kong.Node, flag *kong.Flag) { // eachFlag cannot fail
 		if len(flag.Envs) > 0 && flag.Name != "config" {
 			all.settings[flag.Name] = flag
 		} else {
@@ -158,19 +158,19 @@ func (n names) find(name string) (*kong.Flag, error) {
 		return flag, nil
 	}
 	if n.arguments[wanted] {
-		return nil, fmt.Errorf("%q says what one command is to do: give --%s on the command line", name, wanted)
+		return nil, fmt.Errorf("%q applies to a single command and cannot be set in a file: give --%s on the command line", name, wanted)
 	}
 	var all []string
 	for setting := range n.settings {
 		if normalizedName(setting) == normalizedName(name) { // maxRequests, --timeout, KVORUM_TIMEOUT
-			return nil, fmt.Errorf("%q is no flag of any command: write %s", name, setting)
+			return nil, fmt.Errorf("%q is not a flag of any command: write %s", name, setting)
 		}
 		all = append(all, setting)
 	}
 	if meant := nearest(strings.ToLower(wanted), all); meant != "" {
-		return nil, fmt.Errorf("%q is no flag of any command: did you mean %s?", name, meant)
+		return nil, fmt.Errorf("%q is not a flag of any command: did you mean %s?", name, meant)
 	}
-	return nil, fmt.Errorf("%q is no flag of any command: names are those of the flags, without dashes in front", name)
+	return nil, fmt.Errorf("%q is not a flag of any command: names are those of the flags, without dashes in front", name)
 }
 
 // normalizedName removes the differences between the usual spellings of a name.

@@ -93,7 +93,7 @@ func TestSettingsFileIsChecked(t *testing.T) {
 		"name: &n prod\ncluster: *n":                 "prod",
 		"cluster: prod\njoin:\n- a:1\n- b:2":         "prod",
 		"cluster: prod\nlog-level:\njoin: []":        "prod", // nothing is given
-		"cluster: null":                              "!null is nothing to YAML: leave the line out, or write \"null\"",
+		"cluster: null":                              "!null means null in YAML: leave the line out, or write \"null\"",
 		"cluster: ~":                                 "!leave the line out",
 		"cluster: [a, b]":                            "!one value, not a list",
 		"cluster: {a: b}":                            "!want text",
@@ -101,7 +101,7 @@ func TestSettingsFileIsChecked(t *testing.T) {
 		"cluster: a\ncluster: b":                     "!line 2: cluster is given a second time, after line 1",
 		"max-requests: 1\nmax_requests: 2":           "!max-requests is given a second time",
 		"cluster: a\n---\ncluster: b":                "!a second document",
-		"cluster=prod":                               "!with a space behind the colon",
+		"cluster=prod":                               "!with a space after the colon",
 		"- cluster":                                  "!want lines such as",
 		"cluster: a\n\tname: b":                      "!tab",
 		"cluster: a: b":                              "!in quotes",

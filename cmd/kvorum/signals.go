@@ -26,7 +26,7 @@ func (s *server) handleSignals(hangups hangups, terminalClosed func() bool) (res
 	signals, ended := hangups.signals, make(chan struct{})
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGQUIT)
 	reloads := make(chan struct{}, 1)
-	go func() { // nobody waits for it: it may hang in the file of --config
+	go func() { // restore does not wait for this goroutine, because it may hang while reading the --config file
 		for range reloads {
 			s.settings.reload()
 		}
@@ -45,7 +45,7 @@ func (s *server) handleSignals(hangups hangups, terminalClosed func() bool) (res
 			default:
 				select {
 				case reloads <- struct{}{}:
-				default: // the next one has not begun, and will see all that there is
+				default: // a reload is already pending, and will read the latest configuration
 				}
 			}
 		}
@@ -58,8 +58,9 @@ func (s *server) handleSignals(hangups hangups, terminalClosed func() bool) (res
 	}
 }
 
-// hangups are the SIGHUPs since the program began. They are caught before the arguments are read,
-// because only the arguments tell whether the command is a server, which SIGHUP must not end.
+// hangups collects the SIGHUPs that arrive from the start of the program. They must be caught
+// before the arguments are parsed, because SIGHUP must not end a server, and only the arguments
+// tell whether the command is a server.
 type hangups struct {
 	signals  chan os.Signal
 	terminal bool // the program was started on a terminal, and not under nohup
@@ -107,5 +108,5 @@ func stacks() []byte {
 	}
 }
 
-// mostStacks limits the size of this text, in bytes.
+// mostStacks limits the size of the result of stacks, in bytes.
 const mostStacks = 64 << 20

@@ -47,8 +47,8 @@ func (c *healthCmd) Run(p *program) error {
 	transport := &http.Transport{
 		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
 		DisableKeepAlives: true,
-		// The check sends no secret, and often asks a node by an address that its certificate
-		// lacks.
+		// Skip certificate verification. The check sends no secret, and it often reaches a node by
+		// an address that is not in the node's certificate.
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}
 	response, err := transport.RoundTrip(request)

@@ -13,7 +13,7 @@ import (
 
 type txnCmd struct {
 	File           string `arg:"" optional:"" help:"File with the transaction as JSON; - or nothing: standard input."`
-	IdempotencyKey string `placeholder:"KEY" help:"Make repetitions harmless: the transaction runs once under this key."`
+	IdempotencyKey string `placeholder:"KEY" help:"Make repetitions harmless: the transaction runs at most once under this idempotency key."`
 	connection     `embed:""`
 }
 

@@ -16,7 +16,7 @@ type byteSize uint64
 func (b *byteSize) UnmarshalText(text []byte) error {
 	if _, err := strconv.ParseFloat(string(text), 64); err == nil {
 		if _, err := wholeNumber(string(text), 64); err != nil {
-			return err // it says how to write this number
+			return err // the error says how to write this number
 		}
 	}
 	// ParseBytes ignores commas, so it would take 1,5GB for 15GB.

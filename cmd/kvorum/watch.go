@@ -32,7 +32,7 @@ func (*watchCmd) Help() string {
 // Run prints events until it is interrupted.
 func (c *watchCmd) Run(p *program) error {
 	if (c.Key == "") == (c.Prefix == nil) {
-		return cli.Usagef("give a key, or --prefix for all keys that begin alike")
+		return cli.Usagef("give a key, or --prefix for all keys with a prefix")
 	}
 	options := client.WatchOptions{FromNow: c.FromNow, Previous: c.Previous}
 	var err error
@@ -92,11 +92,12 @@ func eventJSON(event client.Event) string {
 		previous := entryOf(*event.Previous)
 		data.Previous = &previous
 	}
-	text, _ := json.Marshal(data) // bytes and numbers can't fail
+	text, _ := json.Marshal(data) // encoding bytes and numbers cannot fail
 	return kind + "," + string(text[1:])
 }
 
-// longRunning is for commands that run long: they wait while a node is started again.
+// longRunning adjusts the retry policy for long-running commands, so that they wait while a node
+// restarts.
 func (c connection) longRunning(config *client.Config) {
 	if c.Attempts == nil {
 		config.Retry.MaxAttempts, config.Retry.UnreachableTimeout = 0, c.Timeout

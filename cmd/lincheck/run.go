@@ -46,7 +46,7 @@ Exit codes:
      check; or error: the two methods contradict each other, so one has a bug
 "go run" exits with 1 instead of 2 or 3; a program built with "go build" does not.`
 
-// check is the command line, as kong reads it.
+// check holds the command-line arguments, which kong parses.
 type check struct {
 	Model   string        `enum:",register,kvorum" default:"" placeholder:"register|kvorum" help:"A key is a plain register, or one with revisions as in kvorum. Default: from the file, else kvorum; register for histories of Jepsen."`
 	Format  string        `enum:",jsonl,edn" default:"" placeholder:"jsonl|edn" help:"Format of FILE. Default: edn if its name ends in .edn, else jsonl, which includes Jepsen's JSON."`
@@ -58,7 +58,7 @@ type check struct {
 	File    string        `arg:"" help:"The history; - is standard input."`
 }
 
-// run is main without the process. It returns the exit code.
+// run implements main without depending on the process, and returns the exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	c, err := parse(args, stdout, stderr)
 	if err != nil {
@@ -114,7 +114,8 @@ func exitCode(v linearizability.Verdict) int {
 	return exitUndecided
 }
 
-// run returns the verdict together with an error if only the output failed.
+// run checks the history and writes the results. If only the writing fails, it returns both the
+// verdict and an error.
 func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) (linearizability.Verdict, error) {
 	if c.Report != "" {
 		if err := checkReportDirectory(c.Report); err != nil {
@@ -142,7 +143,7 @@ func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writ
 			return "", err
 		}
 	}
-	if c.Report != "" { // a check can take long, so the directory is created before it
+	if c.Report != "" { // create the directory first, so that a failure is noticed before the long check
 		if err := makeReportDirectory(c.Report); err != nil {
 			return "", err
 		}
@@ -200,8 +201,8 @@ func (c *check) read(in io.Reader, jepsenJSON bool) (h linearizability.History, 
 	return h, nil
 }
 
-// readCommits never returns nil without an error, because an empty commit log is one, too: nothing
-// was committed.
+// readCommits reads a commit log. On success the result is never nil, because to Check a nil log
+// means that there is no log, while an empty one means that nothing was committed.
 func readCommits(name string, m linearizability.Model) ([]linearizability.Commit, error) {
 	file, err := os.Open(name)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/linearizability/transactions"
 )
 
-// runTransactions checks a history of transactions. Like run, it returns the verdict together with
-// an error if only the output failed.
+// runTransactions checks a history of transactions. Like run, it returns both the verdict and an
+// error if only writing the results fails.
 func (c *check) runTransactions(in io.Reader, jepsenJSON bool, stdout io.Writer) (linearizability.Verdict, error) {
 	if c.Commits != "" || c.Model != "" {
 		return "", cli.Usagef("%s is a history of transactions: --commits and --model do not apply to it", c.File)

@@ -15,7 +15,8 @@ self.onconnect = ({ ports: [tab] }) => {
   tab.postMessage(shown)
 }
 
-// A watch that starts again has no event id, so the server cannot tell which cluster it means.
+// A restarted watch sends no event id, so the server cannot detect a change of cluster. The worker
+// checks the cluster id itself.
 let cluster = null
 async function isSameCluster() {
   const reply = await fetch(new URL('/v1/health/live', new URL(self.name, location))).catch(() => null)
@@ -43,7 +44,7 @@ async function watch() {
   source.onerror = () => {
     ready = false
     if (!hasID) keys.clear() // the next connection starts with all keys again
-    // The browser resumes by itself, except after a gap or a refusal.
+    // The browser reconnects automatically, except after a gap or a refusal.
     const closed = source.readyState === EventSource.CLOSED
     show(closed ? 'starting again' : 'connecting')
     if (closed) setTimeout(watch, restartPause)

@@ -15,14 +15,14 @@ import (
 	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
-// visit counts one visit. Many processes may do so at the same time. With AutoIdempotency the
-// client repeats an increment whose reply was lost, and yet it counts once.
+// visit counts one visit. Many processes may call it at the same time. With AutoIdempotency, the
+// client retries an increment whose reply was lost, and the visit is still counted only once.
 func visit(ctx context.Context, c *client.Client, page string, now time.Time) (today, all int64, err error) {
 	all, _, err = c.Increment(ctx, "visits:"+page, 1)
 	if err != nil {
 		return 0, 0, err
 	}
-	// The numbers of single days are deleted after a month.
+	// The daily counters expire after a month.
 	today, _, err = c.Increment(ctx, "visits:"+now.UTC().Format(time.DateOnly)+":"+page, 1, client.TTL(31*24*time.Hour))
 	return today, all, err
 }

@@ -22,8 +22,9 @@ import (
 	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
-// compress writes FILE.gz. A job can be done twice, also by two workers at the same time, if one of
-// them was paused. So each writes a file of its own, and gives it its name when it is complete.
+// compress writes FILE.gz. A job can be processed twice, even by two workers at the same time if
+// one of them was paused. So each worker writes its own temporary file, and renames the file when
+// it is complete.
 func compress(path string) (err error) {
 	in, err := os.Open(path)
 	if err != nil {
@@ -34,7 +35,7 @@ func compress(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(out.Name()) // fails if all went well
+	defer os.Remove(out.Name()) // has no effect after a successful rename
 	packed := gzip.NewWriter(out)
 	_, err = io.Copy(packed, in)
 	if err := errors.Join(err, packed.Close(), out.Close()); err != nil {
@@ -54,7 +55,7 @@ func work(ctx context.Context, q *queue.Queue, log io.Writer) error {
 			return err
 		}
 		path := string(job.Value)
-		if err := compress(path); err != nil { // it would fail again: do not return the job
+		if err := compress(path); err != nil { // another try would fail too, so log the error and mark the job as done
 			fmt.Fprintf(log, "%s: %v\n", path, err)
 		} else {
 			fmt.Fprintf(log, "%s is compressed\n", path)

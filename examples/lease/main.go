@@ -6,7 +6,8 @@
 //
 //	kvorum watch --prefix services:
 //
-// After Ctrl-C both keys of the service go at once. After kill -9 they expire within 6 seconds.
+// After Ctrl-C, both keys of the service are deleted at once. After kill -9, they expire within 6
+// seconds.
 package main
 
 import (
@@ -59,7 +60,7 @@ func run(ctx context.Context, c *client.Client, args []string, out io.Writer) er
 		return err
 	}
 	if err := register(ctx, l, args[0], args[1], out); err != nil {
-		return err // the keys expire by themselves
+		return err // without renewals the keys expire
 	}
 	return l.End(context.WithoutCancel(ctx))
 }

@@ -1,5 +1,5 @@
-// Command sessions keeps who is logged in. A session ends by itself 30 minutes after its last use.
-// Start 'kvorum dev', then:
+// Command sessions tracks who is logged in. A session expires 30 minutes after its last use. Start
+// 'kvorum dev', then:
 //
 //	go run ./examples/sessions login Ada     # prints the id of a new session
 //	go run ./examples/sessions use ID        # prints Ada
@@ -22,8 +22,8 @@ const lifetime = 30 * time.Minute
 
 var errNoSession = errors.New("there is no such session: log in")
 
-// sessions are keys with a deadline. Unlike a time to live, it also passes while the cluster is
-// down.
+// sessions stores each session as a key with a deadline. Unlike a time to live, a deadline also
+// passes while the cluster is down.
 type sessions struct {
 	kv       *client.Client
 	lifetime time.Duration
@@ -35,7 +35,7 @@ func (s sessions) login(ctx context.Context, user string) (id string, err error)
 	return id, err
 }
 
-// use returns the user of a session, and lets it live for its whole lifetime again.
+// use returns the user of a session, and extends the session by its full lifetime.
 func (s sessions) use(ctx context.Context, id string) (user string, err error) {
 	_, err = s.kv.SetDeadline(ctx, "session:"+id, time.Now().Add(s.lifetime))
 	if errors.Is(err, client.ErrNotFound) {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// Authority signs the certificates of nodes whose users have given them none. It is derived from
-// the cluster's secret, so all nodes have the same one.
+// Authority is a certificate authority that signs certificates for nodes that were not configured
+// with their own. It is derived from the cluster's secret, so all nodes have the same authority.
 type Authority struct {
 	certificate *x509.Certificate // the authority's own
 	key         *ecdsa.PrivateKey
@@ -27,9 +27,10 @@ const authorityPurpose = "certificate authority"
 func NewAuthority(s Secret) *Authority {
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), s.Derive(authorityPurpose))
 	if err != nil {
-		panic(err) // for one secret in 2^32: see NewSecret
+		panic(err) // happens for one secret in 2^32, and NewSecret never generates such a secret
 	}
-	// Strict clients refuse a certificate without the id of its authority's key (RFC 7093, 2).
+	// Strict clients refuse a certificate that lacks the key identifier of its authority. The
+	// identifier is computed as in RFC 7093, section 2.
 	public, _ := key.PublicKey.Bytes() // fails only for a key that is not valid
 	id := sha256.Sum256(public)
 	return &Authority{key: key, certificate: &x509.Certificate{
@@ -38,10 +39,11 @@ func NewAuthority(s Secret) *Authority {
 	}}
 }
 
-// lastDay is when certificates end: no clock has to be right, and nothing has to be renewed.
+// lastDay returns the expiry date of all certificates. It is so far away that clocks need not be
+// right and nothing has to be renewed.
 func lastDay() time.Time { return time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC) }
 
-// PEM is the certificate of the authority. It is no secret.
+// PEM returns the certificate of the authority, which is public.
 func (a *Authority) PEM() ([]byte, error) {
 	der, err := x509.CreateCertificate(rand.Reader, a.certificate, a.certificate, a.key.Public(), a.key)
 	if err != nil {
@@ -50,19 +52,21 @@ func (a *Authority) PEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }
 
-// Sign makes a certificate for the name by which a client calls, or for the address that it has
-// reached. Whoever trusts this authority trusts all nodes of the cluster, so any name will do.
+// Sign creates a certificate for the server name that the client has asked for, and for the IP
+// address to which it has connected. Signing any requested name is acceptable, because a client
+// that trusts this authority trusts every node of the cluster.
 func (a *Authority) Sign(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "kvorum node"}, NotBefore: time.Unix(0, 0), NotAfter: lastDay(),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		// Ports may be forwarded from this machine, as for containers.
+		// Always include localhost, because clients may connect through a forwarded port, as with
+		// containers.
 		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
 	if hello.ServerName != "" {
 		template.DNSNames = append(template.DNSNames, hello.ServerName)
 	}
-	if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && len(local.IP) > 0 { // WASI has none
+	if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && len(local.IP) > 0 { // under WASI the local address has no IP
 		template.IPAddresses = append(template.IPAddresses, local.IP)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, a.key.Public(), a.key)

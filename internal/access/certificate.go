@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// Certificate is a certificate of the user with its key, from files that may be replaced while a
-// server runs. It is safe for concurrent use. Only LoadCertificate and Reload use the disk.
+// Certificate is a user-supplied certificate and its key, loaded from files that may be replaced
+// while the server runs. It is safe for concurrent use. Only LoadCertificate and Reload access the
+// disk.
 type Certificate struct {
 	file, keyFile, authorityFile string
 	present                      atomic.Pointer[loadedCertificate]
@@ -20,8 +21,8 @@ type Certificate struct {
 
 type loadedCertificate struct {
 	pair        tls.Certificate
-	chain       []*x509.Certificate // the own one first
-	authorities *x509.CertPool      // empty without their file
+	chain       []*x509.Certificate // the leaf certificate comes first
+	authorities *x509.CertPool      // empty if there is no authorityFile
 }
 
 // LoadCertificate reads files in PEM format. authorityFile has the authorities that Verify accepts,
@@ -34,8 +35,8 @@ func LoadCertificate(file, keyFile, authorityFile string) (*Certificate, error) 
 	return c, nil
 }
 
-// Reload reads the files again. After an error the old ones stay in use. It is an error if the new
-// ones fail Check and the old ones pass it.
+// Reload reads the files again. After an error the previous certificate stays in use. Reload also
+// refuses a new certificate that fails Check, unless the previous certificate fails Check too.
 func (c *Certificate) Reload() (changed bool, err error) {
 	next, err := c.read()
 	if err != nil {
@@ -69,15 +70,16 @@ func (c *Certificate) read() (*loadedCertificate, error) {
 	return loaded, err
 }
 
-// Get returns the present certificate, for tls.Config.GetCertificate. It never fails.
+// Get returns the current certificate, for tls.Config.GetCertificate. It never fails.
 func (c *Certificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return &c.present.Load().pair, nil
 }
 
-// Expires is the end of the present certificate's validity.
+// Expires returns the time at which the current certificate expires.
 func (c *Certificate) Expires() time.Time { return c.present.Load().chain[0].NotAfter }
 
-// Check returns an error if the certificate is not valid now, or if its own authorities refuse it.
+// Check returns an error if the certificate is not valid at the current time, or if an authority
+// file is configured and none of its authorities has signed the certificate.
 func (c *Certificate) Check() error { return c.check(c.present.Load()) }
 
 func (c *Certificate) check(l *loadedCertificate) error {
@@ -94,7 +96,7 @@ func (c *Certificate) check(l *loadedCertificate) error {
 }
 
 // Verify returns an error unless one of the authorities has signed the first certificate of the
-// chain, directly or through the others. Names do not count.
+// chain, directly or through the other certificates. Host names are not checked.
 func (c *Certificate) Verify(chain []*x509.Certificate) error { return c.present.Load().verify(chain) }
 
 func (l *loadedCertificate) verify(chain []*x509.Certificate) error {

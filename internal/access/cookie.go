@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// CookieLifetime is how long the cookie of the console stands for its token.
+// CookieLifetime is how long a console cookie is accepted as a substitute for its token.
 const CookieLifetime = 30 * time.Minute
 
 // Cookie is what a browser sends instead of a token.
@@ -28,13 +28,15 @@ func NewCookieSigner(keys []string) CookieSigner { return CookieSigner{keys} }
 // Sign returns the value of a cookie. The signer must have a key.
 func (s CookieSigner) Sign(c Cookie) string { return signCookie(s.keys[0], c) }
 
-// Check reads the value of a cookie. It reports false if that is forged, or has expired at now.
+// Check parses and verifies the value of a cookie. It reports false if the signature is invalid or
+// the cookie has expired at the time now.
 func (s CookieSigner) Check(value string, now time.Time) (Cookie, bool) {
 	id, rest, _ := strings.Cut(value, ".")
 	expires, _, _ := strings.Cut(rest, ".")
 	seconds, err := strconv.ParseInt(expires, 10, 64)
 	c := Cookie{id, time.Unix(seconds, 0)}
-	// The upper limit is for a cookie that a node signed while its clock was far ahead.
+	// The upper limit rejects a cookie that a node signed while its clock was far ahead, which
+	// would otherwise stay valid for too long.
 	if left := c.Expires.Sub(now); err != nil || left <= 0 || left > 2*CookieLifetime {
 		return Cookie{}, false
 	}
@@ -48,7 +50,8 @@ func (s CookieSigner) Check(value string, now time.Time) (Cookie, bool) {
 
 func signCookie(key string, c Cookie) string {
 	text := c.TokenID + "." + strconv.FormatInt(c.Expires.Unix(), 10)
-	// HMAC replaces a long key by its SHA-256. Without the prefix, that would be the token's hash.
+	// HMAC replaces a long key with its SHA-256 hash. The key is a token, so without the prefix,
+	// knowing the token's hash would be enough to forge cookies.
 	mac := hmac.New(sha256.New, []byte("console cookie "+key))
 	mac.Write([]byte(text))
 	return text + "." + hex.EncodeToString(mac.Sum(nil))

@@ -1,3 +1,3 @@
-// Package access has the cluster's secret, from which nodes prove to each other that they belong
-// together, and the tokens by which clients prove who they are.
+// Package access implements the cluster's secret, with which nodes prove to each other that they
+// belong to the cluster, and the tokens with which clients prove who they are.
 package access

@@ -14,20 +14,20 @@ import (
 	"strings"
 )
 
-// Secret is what the nodes of a cluster share. Whoever has it may do everything.
+// Secret is the secret that the nodes of a cluster share. Anyone who has it has full access.
 type Secret [32]byte
 
-// NewSecret draws a secret.
+// NewSecret generates a random secret.
 func NewSecret() (s Secret) {
 	for {
 		_, _ = rand.Read(s[:]) // never fails
 		if _, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), s.Derive(authorityPurpose)); err == nil {
-			return s // one in 2^32 gives no valid key
+			return s // the loop repeats for the one secret in 2^32 that yields no valid authority key
 		}
 	}
 }
 
-// String is the line that stands for the secret in its file.
+// String returns the secret as it is written in its file.
 func (s Secret) String() string { return hex.EncodeToString(s[:]) }
 
 // Derive returns 32 bytes for one purpose, by HKDF (RFC 5869). They reveal nothing about the secret
@@ -40,12 +40,13 @@ func (s Secret) Derive(purpose string) []byte {
 	return key
 }
 
-// maxSecrets bounds a file: two are needed while a secret is replaced.
+// maxSecrets limits the number of secrets in a file. Two are needed while a secret is being
+// replaced.
 const maxSecrets = 8
 
-// ReadSecrets reads the secrets of a file, one on each line. The first one is the node's own. It
-// accepts the others, too, while a secret is being replaced. Empty lines and those that begin with
-// # are skipped.
+// ReadSecrets reads a file with one secret per line. A node uses the first secret itself, and also
+// accepts the others, which allows a secret to be replaced without downtime. Empty lines and lines
+// that begin with # are skipped.
 func ReadSecrets(path string) ([]Secret, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -72,8 +73,9 @@ func ReadSecrets(path string) ([]Secret, error) {
 	return secrets, nil
 }
 
-// WriteSecret writes a new secret into a new file. The file appears with its content, also if
-// others make it at the same time. If it is there already, the error wraps os.ErrExist.
+// WriteSecret writes a new secret to a new file. The file appears atomically with its full content,
+// even if other processes try to create it at the same time. If the file already exists, the error
+// wraps os.ErrExist.
 func WriteSecret(path string, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*")
 	if err != nil {

@@ -18,25 +18,26 @@ const (
 	idLength    = 10
 )
 
-// NewToken draws a token. Its secret part has 130 random bits.
+// NewToken generates a random token. Its secret part has 130 random bits.
 func NewToken() (id, token string) {
 	id = strings.ToLower(rand.Text()[:idLength])
 	return id, tokenPrefix + id + "_" + rand.Text()
 }
 
-// AdminToken is the token for administration that every holder of the cluster's secret knows.
+// AdminToken returns the admin token that is derived from the secret, so anyone who has the secret
+// can compute it.
 func (s Secret) AdminToken() string {
 	return tokenPrefix + clusterID + "_" + hex.EncodeToString(s.Derive("administration"))
 }
 
-// HashToken is what is kept of a token, in hexadecimal. The token has so many random bits that a
-// fast hash is enough.
+// HashToken returns the hash under which a token is stored, in hexadecimal. A fast hash is enough,
+// because a token has too many random bits to be guessed.
 func HashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])
 }
 
-// TokenID is the part of a token that is no secret; "" if the text is no token.
+// TokenID returns the public ID part of a token, or "" if the text is not a well-formed token.
 func TokenID(token string) string {
 	rest, ok := strings.CutPrefix(token, tokenPrefix)
 	id, secret, found := strings.Cut(rest, "_")
@@ -46,21 +47,22 @@ func TokenID(token string) string {
 	return id
 }
 
-// IsOfCluster reports whether a token has the ID of those that are derived from the secret.
+// IsOfCluster reports whether a token has the ID that marks tokens derived from the cluster's
+// secret.
 func IsOfCluster(token string) bool { return TokenID(token) == clusterID }
 
-// Matches reports whether hash is that of the token. The time that it takes says nothing about
-// either.
+// Matches reports whether hash is the hash of token. The comparison takes constant time, so timing
+// reveals nothing about either.
 func Matches(token, hash string) bool {
-	// HashToken without allocations, as this runs for each request.
+	// This is HashToken without its allocations, because it runs for every request.
 	var text [128]byte
 	sum := sha256.Sum256(append(text[:0], token...))
 	return subtle.ConstantTimeCompare(hex.AppendEncode(text[:0], sum[:]), []byte(hash)) == 1
 }
 
-// TokenOf reads the token of a request: that of bearer authentication (RFC 6750), or the password
-// of basic authentication (RFC 7617), whatever the user name. sent: the request has the header
-// Authorization.
+// TokenOf extracts the token from a request's Authorization header: either a bearer token (RFC
+// 6750), or the password of basic authentication (RFC 7617). The user name is used only if the
+// password is empty. sent reports whether the request has that header at all.
 func TokenOf(h http.Header) (token string, sent bool) {
 	values := h["Authorization"]
 	if len(values) == 0 {

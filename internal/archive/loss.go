@@ -14,12 +14,13 @@ type Loss struct {
 	MissingShards []wire.Shard `json:"missing_shards,omitempty"`
 	MissingSlots  []int        `json:"missing_slots,omitempty"`
 	// StaleShards were recovered from a minority of their replicas. They may lack their latest
-	// acknowledged writes, and so their parts of transactions.
+	// acknowledged writes, including their parts of transactions.
 	StaleShards []wire.Shard `json:"stale_shards,omitempty"`
 	// UncertainKeys were last written or deleted by a log entry that may not have been committed.
 	// The backup has new revisions for them.
 	UncertainKeys [][]byte `json:"uncertain_keys_base64,omitempty"`
-	// UncertainTransactions were open, and may be applied in part. Each lists its known keys.
+	// UncertainTransactions were in progress, and may be only partly applied in the backup. Each is
+	// given as the list of its known keys.
 	UncertainTransactions [][][]byte `json:"uncertain_transactions_base64,omitempty"`
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Reader reads a backup and checks it. Only when Next has given io.EOF is it known that the backup
-// is whole.
+// Reader reads and verifies a backup. The backup is known to be complete and intact only once Next
+// has returned io.EOF.
 type Reader struct {
 	Header Header
 
@@ -24,7 +24,7 @@ type Reader struct {
 	sum   hash.Hash
 	count uint64
 	bytes int64
-	total string // SHA-256 of the last line, once it was read
+	total string // the SHA-256 recorded in the last line, once that line was verified
 }
 
 // NewReader reads the first line.
@@ -41,14 +41,15 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, foreign(line)
 	}
 	if r.Header.Version != version {
-		return nil, fmt.Errorf("the backup has version %d of the format, and this program knows version %d only: use a newer one", r.Header.Version, version)
+		return nil, fmt.Errorf("the backup has version %d of the format, and this program knows version %d only: use a newer version of kvorum", r.Header.Version, version)
 	}
 	r.sum.Write(line)
 	return r, nil
 }
 
-// ErrDamaged is what errors of Reader wrap when the backup is other than it was written. One that
-// was cut, or that the server could not complete, is not damaged.
+// ErrDamaged is wrapped by the errors of Reader when the content of the backup has changed since it
+// was written. It is not used for a backup that is merely truncated, or that the server could not
+// complete.
 var ErrDamaged = errors.New("the backup is damaged")
 
 var (
@@ -56,8 +57,8 @@ var (
 	errLongLine = errors.New("a line is longer than any key and value can be")
 )
 
-// foreign is the error for a first line that is no header. A server's error may stand there: curl
-// without --fail writes one to the file.
+// foreign returns the error for a first line that is not a backup header. The line may be an error
+// response from a server, which curl writes to the output file unless it is run with --fail.
 func foreign(line []byte) error {
 	var problem wire.Problem
 	if json.Unmarshal(line, &problem) != nil || problem.Code == "" {
@@ -66,8 +67,8 @@ func foreign(line []byte) error {
 	return fmt.Errorf("%w, but an error that a server sent in its place: %s: %s", errForeign, problem.Code, problem.Detail)
 }
 
-// Next gives the next key; io.EOF: there was the last line, and all is as it was written. Other
-// errors say what is wrong.
+// Next returns the next key. It returns io.EOF after it has read the last line and verified the
+// whole backup. Other errors say what is wrong with the backup.
 func (r *Reader) Next() (wire.Entry, error) {
 	line, err := r.line()
 	if errors.Is(err, io.EOF) {
@@ -100,7 +101,7 @@ func (r *Reader) Bytes() int64 { return r.bytes }
 // SHA256 is the checksum in the last line, as hexadecimal digits; "" before it was read.
 func (r *Reader) SHA256() string { return r.total }
 
-// end checks the last line. It gives io.EOF if all is well.
+// end verifies the last line. It returns io.EOF if the backup is complete and intact.
 func (r *Reader) end(line []byte) error {
 	var end End
 	if err := json.Unmarshal(line, &end); err != nil {
@@ -120,15 +121,15 @@ func (r *Reader) end(line []byte) error {
 	switch _, err := r.lines.ReadByte(); {
 	case err == nil:
 		return fmt.Errorf("%w: something follows its last line", ErrDamaged)
-	case !errors.Is(err, io.EOF): // the connection broke: nobody knows whether this was the end
+	case !errors.Is(err, io.EOF): // the connection broke, so it is unknown whether more data would have followed
 		return fmt.Errorf("the backup was cut: %w", err)
 	}
 	r.total = sum
 	return io.EOF
 }
 
-// line gives the next line with its newline, valid until the next call. A last line without newline
-// is as good as none.
+// line returns the next line with its newline. The result is valid until the next call. A final
+// line without a newline is returned together with io.EOF, and callers treat it as missing.
 func (r *Reader) line() ([]byte, error) {
 	line, err := r.lines.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -16,7 +16,8 @@ const WriterBytes = writerBuffer + 32<<10
 
 const writerBuffer = 64 << 10
 
-// Writer writes a backup. After an error of any method nobody reads it any more.
+// Writer writes a backup. An error from any method means that the destination no longer accepts
+// data, so the caller should stop writing.
 type Writer struct {
 	out     *bufio.Writer
 	sum     hash.Hash

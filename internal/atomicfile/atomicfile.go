@@ -1,5 +1,5 @@
-// Package atomicfile replaces files as a whole: whoever reads one, also after a crash or a power
-// cut, finds the old content or the new one. It does not use google/renameio, which does not
+// Package atomicfile replaces files atomically: a reader finds either the old content or the new
+// content, even after a crash or a power cut. It does not use google/renameio, which does not
 // compile for Windows.
 package atomicfile
 
@@ -14,14 +14,14 @@ import (
 	"strings"
 )
 
-// ErrNotDurable is wrapped by the error of a write whose content is in place, but may be lost in a
+// ErrNotDurable is wrapped by the error of a write that has replaced the file, but may be lost in a
 // power cut.
 var ErrNotDurable = errors.New("the file is written, but a power cut may undo that")
 
-// Write replaces the file, or makes it with these permissions (umask does not apply). When it
-// returns without an error, the new content survives a power cut, except on Windows. After an error
-// the old content is still there or, with ErrNotDurable, the new one. Concurrent calls for one file
-// are safe; the last one wins.
+// Write creates or replaces the file, with exactly the given permissions (umask does not apply). If
+// it returns nil, the new content survives a power cut, except on Windows. After an error the file
+// still has its old content, unless the error wraps ErrNotDurable. Concurrent calls for one file
+// are safe; the last call wins.
 func Write(path string, content []byte, permissions fs.FileMode) error {
 	return WriteFrom(path, permissions, func(file io.Writer) error {
 		_, err := file.Write(content)
@@ -29,7 +29,8 @@ func Write(path string, content []byte, permissions fs.FileMode) error {
 	})
 }
 
-// WriteFrom is Write for content that write gives piece by piece. Its error leaves the old content.
+// WriteFrom is like Write, but calls write to produce the content. If write returns an error, the
+// file keeps its old content.
 func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) error) error {
 	directory := filepath.Dir(path)
 	f, err := os.CreateTemp(directory, filepath.Base(path)+".*.tmp") // IsTemporary knows this pattern
@@ -41,7 +42,7 @@ func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) 
 		err = f.Chmod(permissions)
 	}
 	if err == nil {
-		err = f.Sync() // before the rename: else a power cut could leave an empty file of this name
+		err = f.Sync() // sync before the rename, or a power cut could leave an empty file under the final name
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)

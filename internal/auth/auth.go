@@ -12,24 +12,29 @@ import (
 
 // Config says who may use the API. With the zero value everybody may do everything.
 type Config struct {
-	// AdminTokens are derived from the cluster's secret. With any, clients need tokens.
+	// AdminTokens are the tokens derived from the cluster's secrets. If there are none,
+	// authentication is disabled.
 	AdminTokens []string
 	Anonymous   wire.Permissions // of clients without a token
-	// PublicHealth and PublicMetrics are for everybody, whatever Anonymous says.
+	// PublicHealth and PublicMetrics open the health and metrics endpoints to everybody, regardless
+	// of Anonymous.
 	PublicHealth, PublicMetrics bool
-	// StrictRevocation refuses tokens after a minute without the leader of shard 0.
+	// StrictRevocation makes the server refuse stored tokens once it has been unable to confirm
+	// them with shard 0 for a minute.
 	StrictRevocation bool
 }
 
 // Store has the tokens of a cluster. Shard 0 stores them, and each server has a copy.
 type Store interface {
-	// Tokens returns the local copy, which must not be changed. Version 0: there is none yet.
+	// Tokens returns the local copy, which the caller must not modify. version is 0 if there is no
+	// copy yet.
 	Tokens() (tokens []wire.Token, version uint64)
 	// Changed is closed when the local copy gets its next version.
 	Changed() <-chan struct{}
 	// Confirm updates the local copy by a linearizable read. It does not wait for an election.
 	Confirm(context.Context) error
-	// Compare takes the newest copy that any node has, and reports whether most nodes answered.
+	// Compare updates the local copy to the newest version that any node has, and reports whether a
+	// majority of the nodes answered.
 	Compare(context.Context) (majority bool)
 	// Add and Remove wait a short time for the change to reach all nodes that answer.
 	Add(context.Context, wire.Token) error
@@ -66,7 +71,7 @@ func New(cfg Config, tokens Store, log *slog.Logger) *Authorizer {
 // Enabled reports whether the server has tokens. If not, everybody may do everything.
 func (a *Authorizer) Enabled() bool { return len(a.adminHashes) > 0 }
 
-// Run keeps the tokens up to date and ends the streams of revoked ones, until ctx ends.
+// Run keeps the tokens up to date and cancels the streams of revoked tokens, until ctx ends.
 func (a *Authorizer) Run(ctx context.Context) {
 	if !a.Enabled() {
 		return

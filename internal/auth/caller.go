@@ -9,12 +9,12 @@ import (
 	"github.com/kvorum/kvorum/internal/access"
 )
 
-// Caller is who sent a request.
+// Caller identifies the sender of a request.
 type Caller struct {
 	Name        string // of the token; "" without one
 	Permissions wire.Permissions
 
-	id      string // of the token; "" if it can't be revoked
+	id      string // the ID of a stored token; "" for callers that cannot be revoked
 	hash    string
 	expires time.Time // set if the caller sent a cookie instead of the token
 }
@@ -22,7 +22,7 @@ type Caller struct {
 // Credentials are what a client has sent to identify itself.
 type Credentials struct {
 	Token    string
-	HasToken bool   // also if it is empty or malformed
+	HasToken bool   // true even if the token is empty or malformed
 	Cookie   string // from SignIn; ignored if there is a token, or if it is not valid
 }
 
@@ -62,7 +62,7 @@ func (a *Authorizer) Caller(ctx context.Context) Caller {
 // Anonymous describes a caller without a token.
 func (a *Authorizer) Anonymous() Caller { return a.anonymous }
 
-// SignIn returns a cookie that stands for the caller's token for access.CookieLifetime.
+// SignIn returns a cookie that can be used instead of the caller's token for access.CookieLifetime.
 func (a *Authorizer) SignIn(ctx context.Context) (cookie string, err error) {
 	who := a.Caller(ctx)
 	if who.Name == "" {
@@ -84,11 +84,11 @@ func (a *Authorizer) ownerOfToken(token string) (*Caller, error) {
 		return nil, err
 	}
 	who := a.callers()[access.TokenID(token)]
-	if who == nil && a.freshness.inMinority.Load() { // a client takes 401 as final
-		return nil, wire.Errorf(wire.CodeNotReady, "this node does not know the token, and is cut off from most others, where it may be new: ask another node")
+	if who == nil && a.freshness.inMinority.Load() { // not 401, because a client would not retry that at another node
+		return nil, wire.Errorf(wire.CodeNotReady, "this node does not know the token, and is cut off from most other nodes, so it cannot tell whether the token was just created: ask another node")
 	}
 	if who == nil || !access.Matches(token, who.hash) {
-		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or was revoked: 'kvorum token list' shows those that there are")
+		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or was revoked: 'kvorum token list' shows the existing tokens")
 	}
 	return who, nil
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Permission is what a caller needs for a kind of request. Nobody has the zero value.
+// Permission is what a caller needs for a kind of request. The zero value is refused to every
+// caller.
 type Permission int
 
 // The permissions that Check knows.
 const (
 	Public  Permission = iota + 1 // everybody has it
-	PerKey                        // depends on the keys, so the service of Wrap checks it
+	PerKey                        // depends on the keys, so it is checked later, by the service that Wrap returns
 	Any                           // to read or write at least one key
 	ReadAll                       // to read all keys
 	Admin                         // to administer the cluster
@@ -22,8 +23,8 @@ const (
 	Metrics                       // Admin, or Public with Config.PublicMetrics
 )
 
-// Check returns an error unless the caller has the permission. Like all checks it returns
-// CodeForbidden to a caller with a valid token, and CodeUnauthorized to any other.
+// Check returns an error unless the caller has the permission. As in all checks, the error code is
+// CodeForbidden if the caller has a valid token, and CodeUnauthorized otherwise.
 func (a *Authorizer) Check(ctx context.Context, p Permission) error {
 	switch {
 	case p == Public, p == PerKey, p == Health && a.cfg.PublicHealth, p == Metrics && a.cfg.PublicMetrics:
@@ -53,8 +54,8 @@ func (a *Authorizer) mayWriteAll(ctx context.Context, keys [][]byte) bool {
 	return !slices.ContainsFunc(keys, func(key []byte) bool { return a.checkWrite(ctx, key) != nil })
 }
 
-// CheckRequest returns an error unless the caller may send the request. It does not need the value,
-// so a front end can call it before it reads one.
+// CheckRequest returns an error unless the caller may send the request. It does not look at
+// request.Value, so a front end can call it before reading the body.
 func (a *Authorizer) CheckRequest(ctx context.Context, request *kv.Request) error {
 	return a.check(ctx, func(c *Caller) error { return c.maySend(request) })
 }
@@ -65,8 +66,8 @@ func (a *Authorizer) checkTransaction(ctx context.Context, t *kv.Transaction) er
 	return a.check(ctx, func(c *Caller) error { return c.mayTransact(t) })
 }
 
-// CheckTokenInURL returns an error unless the caller's token, which came in this parameter of a
-// URL, can only read.
+// CheckTokenInURL returns an error unless the caller's token is read-only. It is for tokens sent in
+// a URL, which proxies may log. parameter is the name of the URL parameter, for the error message.
 func (a *Authorizer) CheckTokenInURL(ctx context.Context, parameter string) error {
 	return a.check(ctx, func(c *Caller) error {
 		if !c.Permissions.Admin && len(c.Permissions.Write) == 0 {
@@ -76,14 +77,14 @@ func (a *Authorizer) CheckTokenInURL(ctx context.Context, parameter string) erro
 	})
 }
 
-// MaySeeTokens reports whether a backup for this caller may have the hashes of the tokens.
+// MaySeeTokens reports whether a backup taken by this caller may include the hashes of the tokens.
 func (a *Authorizer) MaySeeTokens(ctx context.Context) bool {
 	who := a.Caller(ctx)
 	return who.Permissions.Admin || who.Name != ""
 }
 
-// check applies a rule to the caller. It looks the token up again: the sender may have held back
-// the body of the request until after a revocation.
+// check applies a rule to the caller. It looks the token up again, because a client could delay the
+// body of its request until after its token was revoked.
 func (a *Authorizer) check(ctx context.Context, rule func(*Caller) error) error {
 	if !a.Enabled() {
 		return nil

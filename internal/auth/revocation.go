@@ -29,11 +29,12 @@ func (a *Authorizer) WhileValid(ctx context.Context) (_ context.Context, end fun
 	}
 }
 
-// revokeLoop ends the streams of revoked tokens, as soon as the store says so. If the node is cut
-// off, it ends all streams when it accepts no tokens any more.
+// revokeLoop cancels the streams of a token as soon as the store shows that the token was revoked.
+// If the node stops accepting stored tokens because it is cut off, revokeLoop cancels the streams
+// of all of them.
 func (a *Authorizer) revokeLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := a.store.Changed() // before callers: a change in between is not missed
+		changed := a.store.Changed() // get the channel before reading the tokens, so that no change is missed
 		a.streams.endExcept(a.callers(), revokedError())
 		if a.freshness.check() != nil {
 			a.streams.endExcept(nil, unconfirmedError())
@@ -46,7 +47,7 @@ func (a *Authorizer) revokeLoop(ctx context.Context) {
 	}
 }
 
-// streams are the requests that go on for as long as their token is valid.
+// streams tracks the long-running requests that must be canceled when their token is revoked.
 type streams struct {
 	mu   sync.Mutex
 	open list.List // of stream
@@ -73,7 +74,7 @@ func (s *streams) add(ctx context.Context, tokenID string) (_ context.Context, r
 	}
 }
 
-// endExcept ends the streams of all tokens but those of the valid callers.
+// endExcept cancels every stream whose token ID is not in valid.
 func (s *streams) endExcept(valid map[string]*Caller, reason error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

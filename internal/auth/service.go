@@ -15,7 +15,8 @@ func (a *Authorizer) Wrap(inner kv.Service) kv.Service {
 	return &service{auth: a, inner: inner}
 }
 
-// service does not embed the inner service, so that a new method cannot skip its check.
+// service deliberately does not embed the inner service. If it did, a method added to kv.Service
+// would be passed through without a permission check.
 type service struct {
 	auth  *Authorizer
 	inner kv.Service
@@ -53,7 +54,7 @@ func (s *service) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, err
 
 // Watch returns a watch that ends when the caller's token is revoked.
 func (s *service) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, error) {
-	ctx, end := s.auth.WhileValid(ctx) // before the check: a revocation in between is not missed
+	ctx, end := s.auth.WhileValid(ctx) // register before the check, so that no revocation is missed
 	watch := revocableWatch{end: end}
 	err := s.auth.CheckRead(ctx, query.Keys().Start)
 	if err == nil {
@@ -83,7 +84,9 @@ func (s *service) Do(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	return s.inner.Do(ctx, req)
 }
 
-// Batch refuses the operations one by one, unless the token itself is not valid.
+// Batch checks each operation separately, so a forbidden operation does not fail the others. The
+// whole batch is refused only if the caller has no permissions at all or its token is no longer
+// valid.
 func (s *service) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOptions) (kv.Results, error) {
 	if err := s.auth.Check(ctx, Any); err != nil {
 		return nil, err

@@ -60,7 +60,8 @@ func ValidateToken(request wire.CreateToken) error {
 	return nil
 }
 
-// tokenFor returns the token of a backup that a request names, or else a new one and its secret.
+// tokenFor builds the token that a request asks for. If the request has an ID and a hash from a
+// backup, it returns that token. Otherwise it generates a new token, and also returns its secret.
 func (a *Authorizer) tokenFor(request wire.CreateToken) (token wire.Token, secret string, err error) {
 	token = wire.Token{Name: request.Name, Permissions: request.Permissions, ID: request.ID, Hash: request.Hash, Created: request.Created}
 	switch other := a.callers()[request.ID]; {
@@ -68,14 +69,15 @@ func (a *Authorizer) tokenFor(request wire.CreateToken) (token wire.Token, secre
 		token.ID, secret = access.NewToken()
 		token.Hash, token.Created = access.HashToken(secret), uint64(time.Now().Unix())
 	case !access.IsStoredToken(request.ID, request.Hash):
-		err = wire.Invalid("id, hash and created restore a token: give them as they are in the backup, or leave them out")
+		err = wire.Invalid("id, hash and created are only for restoring a token: give them exactly as they are in the backup, or leave them out")
 	case other != nil && (other.Name != request.Name || other.hash != request.Hash):
 		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", kv.Quote(other.Name))
 	}
 	return token, secret, err
 }
 
-// RevokeToken removes a token and returns it without its hash. CodeNotFound: there is none.
+// RevokeToken removes a token and returns it without its hash. It fails with CodeNotFound if no
+// token has this name.
 func (a *Authorizer) RevokeToken(ctx context.Context, name string) (wire.Token, error) {
 	tokens, err := a.Tokens(ctx)
 	if err != nil {

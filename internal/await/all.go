@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// All calls f for all items at once, and waits for all calls. It returns the error of the first
-// item that has one.
+// All calls f for all items concurrently, and waits for all calls to return. It returns the first
+// non-nil error, in the order of the items.
 func All[T any](items []T, f func(i int, item T) error) error {
 	return cmp.Or(Each(items, f)...)
 }
@@ -22,7 +22,7 @@ func Each[T any](items []T, f func(i int, item T) error) []error {
 	errs := make([]error, len(items))
 	var running sync.WaitGroup
 	for i, item := range items {
-		if i == len(items)-1 { // often the only one: a new goroutine would take time to start
+		if i == len(items)-1 { // run the last item here: it is often the only item, and starting a goroutine takes time
 			errs[i] = f(i, item)
 		} else {
 			running.Go(func() { errs[i] = f(i, item) })

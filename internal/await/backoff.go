@@ -15,20 +15,21 @@ const (
 // Backoff paces the retries of one request. It is for one goroutine.
 type Backoff struct {
 	limit   time.Duration
-	until   time.Time     // when limit is over; zero: has not waited yet
+	until   time.Time     // when limit runs out; zero before the first pause
 	next    time.Duration // length of the next pause
 	started func()
 }
 
-// NewBackoff allows retries for limit, counted from the first pause, which calls started.
+// NewBackoff returns a Backoff that allows retries for the duration limit, counted from the first
+// pause. The first pause calls started.
 func NewBackoff(limit time.Duration, started func()) *Backoff {
 	return &Backoff{limit: limit, next: firstPause, started: started}
 }
 
 var errWaited = errors.New("waited long enough")
 
-// Pause waits until news comes, but at most the next pause, which doubles each time. It fails when
-// the time of the Backoff or of ctx is over.
+// Pause waits for the next pause, which doubles each time, or until news is closed. It returns an
+// error once the Backoff's limit has run out or ctx has ended.
 func (b *Backoff) Pause(ctx context.Context, news <-chan struct{}) error {
 	now := time.Now()
 	if b.until.IsZero() {
@@ -46,8 +47,8 @@ func (b *Backoff) Pause(ctx context.Context, news <-chan struct{}) error {
 	case <-timer.C:
 		return nil
 	case <-news:
-		// a new leader answers reads a few milliseconds later, once it has applied an entry of its
-		// term
+		// Start over with short pauses. The news is usually a new leader, which can answer reads a
+		// few milliseconds later, once it has applied an entry of its term.
 		b.next = firstPause
 		return nil
 	case <-ctx.Done():
@@ -55,10 +56,10 @@ func (b *Backoff) Pause(ctx context.Context, news <-chan struct{}) error {
 	}
 }
 
-// HasBegun reports whether it has waited at all.
+// HasBegun reports whether Pause has been called.
 func (b *Backoff) HasBegun() bool { return !b.until.IsZero() }
 
-// Waited is how long it has waited so far.
+// Waited returns the time since the first pause began.
 func (b *Backoff) Waited() time.Duration {
 	if !b.HasBegun() {
 		return 0
@@ -66,5 +67,5 @@ func (b *Backoff) Waited() time.Duration {
 	return b.limit - time.Until(b.until)
 }
 
-// IsHalfOver reports whether half of its time is over.
+// IsHalfOver reports whether more than half of the Backoff's limit has passed.
 func (b *Backoff) IsHalfOver() bool { return b.HasBegun() && time.Until(b.until) < b.limit/2 }

@@ -1,3 +1,3 @@
-// Package await has the ways in which goroutines wait: for some time, between retries, for each
-// other, and for an answer that several requests share.
+// Package await provides helpers for goroutines that wait: for a duration, between retries, for
+// each other, or for an answer that several requests share.
 package await

@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// Shared lets many requests share one question to other nodes: while one request asks, the
-// others wait for the same answer, which stays valid for some time. golang.org/x/sync/singleflight
-// does neither that nor end a question early when the request that asks gives up.
+// Shared lets many requests share one query to other nodes: while one request runs the query, the
+// others wait for its answer, which is then cached for a short time. golang.org/x/sync/singleflight
+// is not used because it neither caches the answer nor ends the query early when the request that
+// runs it gives up.
 type Shared[T any] struct {
 	mu     sync.Mutex
 	latest *question[T]
@@ -17,13 +18,14 @@ type Shared[T any] struct {
 type question[T any] struct {
 	over      chan struct{} // closed when the other fields are set
 	answer    T
-	complete  bool // false: the one who asked gave up before it had the answer
+	complete  bool // false if the request that ran the query gave up before it had the answer
 	goodUntil time.Time
 }
 
-// Get returns the answer of fetch, called by this request or a short time ago by another one. An
-// answer stays valid for freshFor. fetch reports whether its answer is complete. abandoned means
-// that another request asked, and that one of the two gave up before there was an answer.
+// Get returns the answer of fetch, which is called either by this request or by a concurrent or
+// recent one. fetch reports whether its answer is complete, and a complete answer is cached for
+// freshFor. abandoned is true if this request waited for another request's fetch, and either ctx
+// ended first or that fetch was incomplete.
 func (s *Shared[T]) Get(ctx context.Context, freshFor time.Duration, fetch func() (answer T, complete bool)) (answer T, abandoned bool) {
 	s.mu.Lock()
 	q := s.latest
@@ -47,7 +49,7 @@ func (s *Shared[T]) Get(ctx context.Context, freshFor time.Duration, fetch func(
 	}
 }
 
-// expired reports whether the answer is there and no longer good.
+// expired reports whether the query has finished and its answer may no longer be reused.
 func (q *question[T]) expired() bool {
 	select {
 	case <-q.over:

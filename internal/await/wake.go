@@ -12,8 +12,8 @@ type Broadcast struct {
 	waiting chan struct{}
 }
 
-// Wait returns a channel that is closed at the next Fire. Call it before looking at the state, then
-// wait.
+// Wait returns a channel that is closed at the next Fire. To avoid missing a change, call Wait
+// first, then check the state, and only then receive from the channel.
 func (b *Broadcast) Wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -47,9 +47,10 @@ func (s Signal) Send() {
 	}
 }
 
-// UntilBeat is the time until the clock shows the next multiple of period. If that is almost now,
-// it is the one after: a timer may fire a little early by the wall clock. So whatever that clock
-// does, the result is between a tenth of the period and eleven tenths.
+// UntilBeat returns the time until the wall clock reaches the next multiple of period. If that
+// multiple is less than a tenth of the period away, the following one is used, because a timer may
+// fire slightly early by the wall clock. So the result is always between 0.1 and 1.1 periods,
+// whatever the wall clock does.
 func UntilBeat(period time.Duration) time.Duration {
 	soonest := period / 10
 	next := time.Now().Add(soonest)

@@ -28,11 +28,12 @@ type Coordinator struct {
 	Shards    Shards
 	Directory Directory
 
-	RequestTimeout time.Duration // of Open and of PrepareRestore
-	ReadAttempt    time.Duration // of a read at one replica
+	RequestTimeout time.Duration // time limit for Open and for PrepareRestore
+	ReadAttempt    time.Duration // time limit for a read at one replica
 }
 
-// transactionsEnd is how long a partial backup waits for the transactions that need no lost shard.
+// transactionsEnd is how long a partial backup waits, while writes are held, so that transactions
+// that involve no unavailable shard can finish.
 const transactionsEnd = 500 * time.Millisecond
 
 // Open takes a backup. With partial it leaves out the shards that do not answer. It fails with
@@ -50,7 +51,8 @@ func (c *Coordinator) Open(ctx context.Context, partial bool) (*Backup, error) {
 	return &Backup{c.Directory.Routing().Table, dumps}, nil
 }
 
-// openDumps opens views of all shards that are of one moment; with partial, of those that answer.
+// openDumps opens views of all shards that show the same moment. If partial is true, it omits the
+// shards that do not answer.
 func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, err error) {
 	var scope backupScope
 	if partial {
@@ -73,7 +75,7 @@ func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, er
 }
 
 func errWritten() error {
-	return wire.Errorf(wire.CodeBackupDisturbed, "something was written at each attempt to read all shards at one moment: try again, or when less is written")
+	return wire.Errorf(wire.CodeBackupDisturbed, "something was written at each attempt to read all shards at one moment: try again, if possible when there are fewer writes")
 }
 
 // dumpViews implements collect.Views.
@@ -98,7 +100,8 @@ func (v *dumpViews) Open(ctx context.Context) error {
 	return err
 }
 
-// Recheck compares log indexes, as a backup also has the tokens, which are no keys.
+// Recheck compares log indexes rather than revisions, because a backup also contains the tokens,
+// which change without a new revision.
 func (v *dumpViews) Recheck(ctx context.Context) error {
 	return await.All(v.dumps, func(_ int, d dump) error {
 		now, err := v.reader.summary(ctx, d.shard)
@@ -111,7 +114,7 @@ func (v *dumpViews) Recheck(ctx context.Context) error {
 
 func (v *dumpViews) Close() { closeDumps(v.dumps) }
 
-// read calls any replica of a shard, each for ReadAttempt at most.
+// read executes a read at any replica of a shard, allowing each replica at most ReadAttempt.
 func (c *Coordinator) read(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return c.Shards.Read(ctx, shard, func(ctx context.Context, to kv.Target) error {
 		ctx, cancel := context.WithTimeout(ctx, c.ReadAttempt)

@@ -28,7 +28,8 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Rev
 		if err != nil || !before.hasAllKeys {
 			return false, err
 		}
-		// Shards that are likely to refuse come first: then a cluster in use stays as it is.
+		// Prepare first the shards that are likely to refuse, so that a cluster that is in use is
+		// left unchanged.
 		if _, err := c.prepareShards(ctx, before.raised, baseRevision); err != nil {
 			return false, err
 		}
@@ -47,16 +48,16 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Rev
 	return err
 }
 
-// shardSurvey is what a restore needs to know about shards.
+// shardSurvey groups the shards by how they are expected to answer the preparation for a restore.
 type shardSurvey struct {
-	raised     []wire.Shard // with a revision as high as that of the restore: they refuse
-	used       []wire.Shard // others with keys or locks: they refuse, unless those go meanwhile
-	empty      []wire.Shard // they refuse if clients have deleted the rows of this backup
+	raised     []wire.Shard // their revision has reached the base revision, so they will refuse
+	used       []wire.Shard // they have keys or locks, and will refuse unless these are removed meanwhile
+	empty      []wire.Shard // they refuse only if clients have deleted rows restored from this backup
 	resumed    []wire.Shard // prepared for this backup, and not written to since
-	hasAllKeys bool         // no other shard has keys
+	hasAllKeys bool         // together the surveyed shards own every bucket exactly once
 }
 
-// surveyShards asks shards for their state after all acknowledged writes.
+// surveyShards reads the state of each shard linearizably, and groups the shards by it.
 func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, baseRevision store.Revision) (survey shardSurvey, err error) {
 	summaries := make([]kv.ShardSummary, len(shards))
 	err = await.All(shards, func(i int, shard wire.Shard) (err error) {
@@ -81,7 +82,8 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, bas
 	return survey, err
 }
 
-// prepareShards prepares shards. some says that one of them was prepared, or may have been.
+// prepareShards prepares the given shards for a restore. some reports whether any of them was, or
+// may have been, prepared.
 func (c *Coordinator) prepareShards(ctx context.Context, shards []wire.Shard, baseRevision store.Revision) (some bool, err error) {
 	prepared := make([]bool, len(shards))
 	err = await.All(shards, func(i int, shard wire.Shard) error {

@@ -11,13 +11,14 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// backupScope says what one attempt at a backup must have.
+// backupScope says which shards one attempt at a backup must include, and what it may tolerate.
 type backupScope struct {
 	routing *kv.Routing
-	// leftOut are the shards that did not answer a partial backup.
+	// leftOut lists the shards that a partial backup omits because they did not answer.
 	leftOut []wire.Shard
-	// acceptsUnfinished: splits and transactions may wait for a lost shard for ever. So the last
-	// attempts at a partial backup report them instead of failing.
+	// acceptsUnfinished is true in the last attempts at a partial backup. Splits and transactions
+	// may wait forever for a lost shard, so these attempts report them in the header instead of
+	// failing.
 	acceptsUnfinished bool
 }
 
@@ -49,7 +50,8 @@ func (s backupScope) shards() []wire.Shard {
 	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard wire.Shard) bool { return slices.Contains(s.leftOut, shard) })
 }
 
-// check returns an error if the views were opened during a split or a transaction that can end.
+// check returns an error if the views were opened in the middle of a split or transaction that can
+// still finish, so that another attempt may get a cleaner result.
 func (s backupScope) check(dumps []dump) error {
 	mayLack := func(shard wire.Shard) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
 	loss := lossOf(s.routing.Table, dumps)
@@ -68,7 +70,8 @@ func (s backupScope) check(dumps []dump) error {
 	return nil
 }
 
-// lossOf says what these views lack.
+// lossOf describes what a backup made from these dumps lacks: buckets that no dump covers, and
+// transactions that still held locks.
 func lossOf(table wire.Table, dumps []dump) (loss archive.Loss) {
 	positions := map[store.TransactionID]int{}
 	for _, d := range dumps {

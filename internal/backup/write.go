@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Backup is an open dump of each shard, all of one moment.
+// Backup is an open dump of each shard, all showing the same moment.
 type Backup struct {
 	table wire.Table
 	dumps []dump
@@ -18,7 +18,8 @@ type Backup struct {
 // Close releases the dumps.
 func (b *Backup) Close() { closeDumps(b.dumps) }
 
-// headerOf describes the dumps. Without shard 0, the tokens are those that this node knows.
+// headerOf returns the archive header for the dumps. If shard 0 is not among them, the tokens are
+// taken from this node's copy of the slot table.
 func headerOf(table wire.Table, dumps []dump, withTokens bool) archive.Header {
 	header := archive.Header{Cluster: table.Cluster, ClusterID: table.ID, Time: time.Now().UTC().Truncate(time.Millisecond), SlotFunction: table.SlotFunction}
 	for _, d := range dumps {
@@ -36,9 +37,9 @@ func headerOf(table wire.Table, dumps []dump, withTokens bool) archive.Header {
 	return header
 }
 
-// WriteArchive writes the backup, with archive.WriterBytes of memory. If a shard fails, the last
-// line says so. It takes a row of each dump in turn: a node that sends rows gives up if none is
-// read for a long time.
+// WriteArchive writes the backup, using archive.WriterBytes of memory. If a shard fails, the last
+// line of the archive reports that. Rows are taken from the dumps in turn, because a node that is
+// sending rows gives up if none are read for a long time.
 func (b *Backup) WriteArchive(to io.Writer, withTokens bool) error {
 	out, err := archive.NewWriter(to, headerOf(b.table, b.dumps, withTokens))
 	if err != nil {
@@ -88,7 +89,7 @@ func (d *dump) problem(err error) *wire.Problem {
 	failure := kv.ReadError(err)
 	detail := failure.Detail
 	if failure.Code == wire.CodeOverloaded {
-		detail = "so much was written since the backup began that a node has no memory for the old values; take it when less is written, or where it can be written faster"
+		detail = "so much was written since the backup began that a node has no memory for the old values; take the backup when there are fewer writes, or write it to a faster destination"
 	}
 	return wire.Errorf(failure.Code, "shard %d: %s", d.shard, detail).Problem()
 }

@@ -1,6 +1,6 @@
-// Package budget bounds the memory that clients can make a server hold: request bodies, replies
-// that nobody reads, headers and connections. There is one Budget for a process, and everybody who
-// keeps something for a client counts it there.
+// Package budget limits the memory that clients can make a server hold: request bodies, unread
+// replies, headers and connections. A process has one Budget, and all code that keeps memory on
+// behalf of a client charges it there.
 package budget
 
 import "sync/atomic"
@@ -8,22 +8,22 @@ import "sync/atomic"
 // Budget is a number of bytes that many holders share. It never blocks: what does not fit is
 // refused.
 //
-// A holder may have at most as much as is left for all others, so that one greedy holder leaves
-// half free and two leave a third: the dynamic threshold of Choudhury and Hahne, "Dynamic queue
-// length thresholds for shared-memory packet switches" (1998). A quarter of the budget is for small
-// holders only, of at most 1/4096 each: a small request finds space beside any number of large
-// ones.
+// A holder may have at most as many bytes as are still free. So one greedy holder leaves half of
+// the budget free, and two leave a third. This is the dynamic threshold of Choudhury and Hahne,
+// "Dynamic queue length thresholds for shared-memory packet switches" (1998). In addition, a
+// quarter of the budget is reserved for small holders, which have at most 1/4096 of it each, so
+// that a small request finds space no matter how many large requests there are.
 type Budget struct {
 	limit int64
 	used  atomic.Int64
 }
 
 const (
-	reservedShare = 4    // this part of the budget is for small holders
-	smallShare    = 4096 // who has at most this part of the budget is small
+	reservedShare = 4    // 1/reservedShare of the budget is reserved for small holders
+	smallShare    = 4096 // a holder is small if it has at most 1/smallShare of the budget
 )
 
-// New makes a budget of so many bytes.
+// New returns a budget of the given size.
 func New(bytes int64) *Budget { return &Budget{limit: bytes} }
 
 // Limit is the size of the budget in bytes.
@@ -35,10 +35,11 @@ func (b *Budget) Largest() int64 { return max((b.limit-b.limit/reservedShare)/2,
 // Used is how many bytes all holders have together.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// Holder starts a share of the budget for one request or connection. The caller must Close it.
+// Holder returns a new Holder for one request or connection. The caller must Close it.
 func (b *Budget) Holder() *Holder { return &Holder{budget: b} }
 
-// Holder is what one request or connection holds. One goroutine at a time may use it.
+// Holder tracks the bytes that one request or connection has taken from a Budget. Only one
+// goroutine at a time may use it.
 type Holder struct {
 	budget *Budget
 	held   int64
@@ -59,14 +60,14 @@ func (h *Holder) Take(n int64) bool {
 	return true
 }
 
-// Give takes n bytes back out, at most what the holder has.
+// Give returns n bytes to the budget, but no more than the holder has.
 func (h *Holder) Give(n int64) {
 	n = min(n, h.held)
 	h.held -= n
 	h.budget.used.Add(-n)
 }
 
-// Budget is what the holder has its share of.
+// Budget returns the budget from which the holder takes its bytes.
 func (h *Holder) Budget() *Budget { return h.budget }
 
 // Held is how many bytes this holder has.

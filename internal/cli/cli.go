@@ -1,5 +1,5 @@
-// Package cli is what the command lines of all programs of this repository share: how kong is set
-// up, errors that carry an exit code, and what an interrupt does.
+// Package cli holds the command-line code that all programs of this repository share: the setup of
+// the kong parser, errors that carry an exit code, and the handling of interrupts.
 package cli
 
 import (
@@ -17,7 +17,8 @@ import (
 // ExitUsage is the exit code of every program for wrong flags or arguments.
 const ExitUsage = 2
 
-// ExitError ends a program with an exit code. Everything there is to say is already printed.
+// ExitError makes a program exit with Code. No message is printed for it, because the program has
+// already reported the reason.
 type ExitError struct{ Code int }
 
 // Error implements error.
@@ -45,7 +46,8 @@ func NewParser(grammar any, name, description string, stdout, stderr io.Writer, 
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoAppDescFormat: true, WrapUpperBound: 120}),
 		keepText(),
 		readDays(),
-		// kong does not stop parsing after --help by itself; Parse recovers
+		// kong continues parsing after --help if its exit function returns. So this function
+		// panics, and Parse recovers.
 		kong.Exit(func(code int) { panic(ExitError{code}) }),
 	}, options...)...)
 }
@@ -68,9 +70,8 @@ func Parse(parser *kong.Kong, args []string) (command *kong.Context, err error) 
 	return command, err
 }
 
-// Report prints an error of a program and returns the exit code: 0 for nil, the code of an
-// ExitError, ExitUsage for all others. After a UsageError it names command, to be started with
-// --help.
+// Report prints a program's error and returns the exit code: 0 for nil, the code of an ExitError,
+// and ExitUsage for all other errors. After a UsageError it suggests running command with --help.
 func Report(stderr io.Writer, program, command string, err error) int {
 	if err == nil {
 		return 0

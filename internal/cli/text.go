@@ -9,8 +9,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// keepText makes a parser take text as it was given. kong itself sends it through JSON, which
-// changes bytes that are not UTF-8: such a file would not be found, or written under another name.
+// keepText makes a parser store string arguments byte for byte. By default kong converts them
+// through JSON, which changes bytes that are not valid UTF-8. A file with such a name would then
+// not be found, or be written under a different name.
 func keepText() kong.Option {
 	return kong.KindMapper(reflect.String, kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 		token, err := ctx.Scan.PopValue("text")

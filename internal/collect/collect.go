@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 )
 
-// Views are a view of each shard. Their methods fail with wire.CodeBackupDisturbed or
-// wire.CodeSnapshotDisturbed if the views may not be of one moment.
+// Views is a set of views, one for each shard. Its methods fail with wire.CodeBackupDisturbed or
+// wire.CodeSnapshotDisturbed if the views may not all show the same moment.
 type Views interface {
 	// Open opens the views by linearizable reads. It may be called again after Close.
 	Open(context.Context) error
@@ -29,12 +29,13 @@ const MaxAttempts = 8
 
 const (
 	firstPause       = 10 * time.Millisecond // after the first failed attempt; doubles each time
-	firstPauseInHold = time.Millisecond      // the same between the collects of one hold
-	collectingTime   = holdTimeout / 4       // no collect begins later in a hold
+	firstPauseInHold = time.Millisecond      // between the collects within one hold; also doubles
+	collectingTime   = holdTimeout / 4       // within a hold, no collect starts after this time
 )
 
-// Once is one double collect. If it succeeds, the views are open, and are the state at the moment
-// between its two steps.
+// Once performs one double collect: it opens the views, and then checks that nothing has changed.
+// If it succeeds, the views are open, and together show the state at a moment between those two
+// steps.
 func Once(ctx context.Context, views Views) error {
 	err := views.Open(ctx)
 	if err == nil {
@@ -46,8 +47,10 @@ func Once(ctx context.Context, views Views) error {
 	return err
 }
 
-// Collect repeats Once while the shards come to rest: transactions that have begun still end during
-// a hold. If one leader does not hold its writes, the others are not kept waiting for that.
+// Collect repeats Once until the shards are quiet, for up to collectingTime. Several tries may be
+// needed because transactions that have already begun still finish during a hold. If some leader is
+// not holding its writes, Collect tries only once, so that writes in the other shards are not
+// delayed in vain.
 func (h Hold) Collect(ctx context.Context, views Views) error {
 	for pause, begun := firstPauseInHold, time.Now(); ; pause *= 2 {
 		err := Once(ctx, views)
@@ -60,8 +63,8 @@ func (h Hold) Collect(ctx context.Context, views Views) error {
 	}
 }
 
-// Retry calls try, with the numbers from 1 to MaxAttempts, while it is disturbed or a node is
-// overloaded. It returns the last error.
+// Retry calls try with attempt numbers from 1 to MaxAttempts, for as long as it fails because the
+// views were disturbed (see IsDisturbed) or a node was overloaded. It returns the last error.
 func Retry(ctx context.Context, try func(attempt int) error) error {
 	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, 2*pause {
 		err := try(attempt)
@@ -72,7 +75,8 @@ func Retry(ctx context.Context, try func(attempt int) error) error {
 	}
 }
 
-// IsDisturbed reports whether err, which may be nil, says that views were not of one moment.
+// IsDisturbed reports whether err, which may be nil, says that the views did not show the same
+// moment.
 func IsDisturbed(err error) bool {
 	return hasCode(err, wire.CodeBackupDisturbed) || hasCode(err, wire.CodeSnapshotDisturbed)
 }

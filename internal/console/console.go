@@ -1,9 +1,9 @@
 // Package console has the files of the web console, which each node serves at /console.
 //
-// The scripts in files/ are ES modules that browsers run as they are: there is no build step.
-// main.js starts the page and chooses one of the views cluster.js, data.js and operations.js. A
-// view is a function from state to elements, and dom.js makes the page equal to its result. api.js
-// has all requests; their handlers are in internal/httpapi.
+// The scripts in files/ are ES modules that browsers run directly; there is no build step. main.js
+// starts the page and selects one of the views cluster.js, data.js and operations.js. A view is a
+// function from state to elements, and dom.js updates the page to match the view's result. api.js
+// makes all requests, and their handlers are in internal/httpapi.
 package console
 
 import (
@@ -24,7 +24,7 @@ const SecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self';
 func File(name string) (content []byte, contentType string, found bool) {
 	name = cmp.Or(name, "index.html")
 	content, err := files.ReadFile("files/" + name)
-	// Package mime would read its table from the machine.
+	// Use a fixed table, because package mime reads its table from the host system.
 	contentType = map[string]string{
 		".html": "text/html; charset=utf-8",
 		".css":  "text/css; charset=utf-8",

@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// maxGap is the longest time between two checks for which a finding counts as true in between.
+// maxGap is the longest gap between two checks across which a finding is assumed to have persisted.
 const maxGap = 15 * time.Second
 
-// Ages remembers since when findings are true. The zero value is ready for concurrent use.
+// Ages tracks how long each finding has existed. The zero value is ready to use, and is safe for
+// concurrent use.
 type Ages struct {
 	mu      sync.Mutex
 	since   map[string]time.Time // by ID
 	checked time.Time
 }
 
-// Note records the IDs of all findings that are true at now. Others are forgotten.
+// Note records the IDs of all findings that exist at the time now, and forgets all other findings.
 func (a *Ages) Note(ids []string, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -29,7 +30,7 @@ func (a *Ages) Note(ids []string, now time.Time) {
 	a.since, a.checked = since, now
 }
 
-// Seconds returns for how long each finding had been true at the last call of Note, by ID.
+// Seconds returns, by ID, how long each finding had existed at the last call of Note.
 func (a *Ages) Seconds() map[string]float64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()

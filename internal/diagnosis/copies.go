@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// ofCopies says how far each new replica has come.
+// ofCopies reports the progress of each replica that is being copied.
 func ofCopies(plan wire.PlacementPlan) (all []Finding) {
 	for _, c := range plan.Copies {
 		text := fmt.Sprintf("shard %d is being copied to node %s: %s", c.Shard, c.Node, progressOf(c))

@@ -17,7 +17,7 @@ type Severity string
 const (
 	Failure  Severity = "failure"  // a node or shard does not serve
 	Warning  Severity = "warning"  // an operator should act
-	Progress Severity = "progress" // it ends by itself
+	Progress Severity = "progress" // work is in progress and needs no action
 )
 
 // Finding is one thing that an operator should know.
@@ -27,14 +27,14 @@ type Finding struct {
 	Severity Severity `json:"severity"`
 	Text     string   `json:"text"`
 	Remedies []Remedy `json:"remedies,omitempty"`
-	// Seconds is for how long it has been so, at least.
+	// Seconds is a lower bound on how long the finding has existed.
 	Seconds float64 `json:"seconds"`
 }
 
 // Age returns Seconds as a duration in whole seconds.
 func (f Finding) Age() time.Duration { return time.Duration(f.Seconds) * time.Second }
 
-// Remedy is a command that helps.
+// Remedy is a command that the operator can run to resolve a finding.
 type Remedy struct {
 	Purpose string   `json:"purpose"`
 	Command []string `json:"command"` // arguments of kvorum
@@ -49,7 +49,8 @@ func IDMemory(node string) string { return "memory/" + node }
 // IDDrained is the ID of the finding that a node is drained.
 func IDDrained(node string) string { return "drained/" + node }
 
-// IDNoLeader is the ID of the finding that a shard has no leader, and perhaps later ones, too.
+// IDNoLeader is the ID of the finding that a shard has no leader. One finding covers all shards
+// that lack a leader for the same reason, and is named after the first of them.
 func IDNoLeader(shard wire.Shard) string { return fmt.Sprint("no-leader/", shard) }
 
 // Findings lists what is wrong with a cluster, and what is under way. Failures come first.
@@ -58,7 +59,8 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 	noLeaders := ofLeaders(status.Shards)
 	failedNodes := ofNodes(nodes, plan, len(noLeaders) == 0)
 	if len(noLeaders) > 0 {
-		// Leaders come first: without them no node can be removed, and nothing can move.
+		// Missing leaders must be fixed first. Until then no node can be removed and nothing can
+		// move, so omit the advice about those things.
 		plan.Blocked = nil
 		for i := range failedNodes {
 			failedNodes[i].Remedies = nil
@@ -105,7 +107,8 @@ func ofLostData(n *Node, hasLeaders bool) Finding {
 func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
 	why := strings.TrimPrefix(n.whyUnreachable, "node "+n.Name+" could not be reached: ")
 	f := Finding{ID: "silent/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why)}
-	// If the leader of shard 0 still reaches the node, only a link is broken.
+	// Suggest removing the node only if the leader of shard 0 cannot reach it either. Otherwise
+	// only one network link is broken.
 	for _, planned := range plan.Nodes {
 		if planned.Name == n.Name && planned.UnreachableSeconds > 0 {
 			f.Seconds = planned.UnreachableSeconds
@@ -115,7 +118,8 @@ func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
 	return f
 }
 
-// ofLinks finds nodes that are unreachable only for the leader of shard 0, which will replace them.
+// ofLinks reports nodes that answered the status request but that the leader of shard 0 cannot
+// reach. That leader will eventually replace their replicas.
 func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	for _, planned := range plan.Nodes {
 		isUnreachable := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && (n.Ready == Unreachable || n.lostData) })
@@ -127,7 +131,8 @@ func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	return all
 }
 
-// adviceFor says what to do about a reason that a replica gives; "" if it goes away by itself.
+// adviceFor returns advice for a reason that a replica gives for not being ready, or "" if the
+// problem needs no action.
 func adviceFor(reason string) string {
 	switch {
 	case strings.Contains(reason, "disk full"):
@@ -140,7 +145,7 @@ func adviceFor(reason string) string {
 	return ""
 }
 
-// ofLeaders names the shards without a leader, and what they need.
+// ofLeaders reports the shards that have no leader, and what they need to elect one.
 func ofLeaders(shards []wire.ShardStatus) (all []Finding) {
 	var without byReason
 	for _, shard := range shards {
@@ -185,10 +190,11 @@ func ofMemory(nodes []*Node) []Finding {
 	return []Finding{{ID: IDMemory(full[0].Name), Severity: Warning, Text: text, Remedies: []Remedy{{"to delete keys that you do not need", []string{"delete", "--prefix", "PREFIX"}}}}}
 }
 
-// fewKeys are too few to say how keys are spread.
+// fewKeys is the number of keys below which their distribution over the shards is not judged.
 const fewKeys = 1000
 
-// ofKeys finds a shard with most of the keys, and far more than its share.
+// ofKeys reports a shard that holds most of all keys, and far more than it would in an even
+// distribution.
 func ofKeys(status wire.ClusterStatus) []Finding {
 	var all, most uint64
 	var fullest wire.Shard
@@ -210,8 +216,9 @@ func ofKeys(status wire.ClusterStatus) []Finding {
 	return []Finding{{ID: "keys-end-alike", Severity: Warning, Text: text, Remedies: []Remedy{{"to spread them", []string{"cluster", "split", "--largest"}}}}}
 }
 
-// ofJoin finds addresses in --join whose nodes have left. If new nodes get all of these addresses,
-// 'kvorum cluster init' creates a second cluster.
+// ofJoin reports addresses in --join that no longer belong to a node of the cluster. They are
+// dangerous because, if new nodes get all of these addresses, 'kvorum cluster init' would create a
+// second cluster.
 func ofJoin(plan wire.PlacementPlan) []Finding {
 	var nodes, addresses []string
 	for _, n := range plan.Nodes {
@@ -223,11 +230,12 @@ func ofJoin(plan wire.PlacementPlan) []Finding {
 		return nil
 	}
 	slices.Sort(addresses)
-	text := fmt.Sprintf("--join of %s names %s, where the cluster has no node any more: give the addresses of present nodes at the next start", strings.Join(nodes, ", "), strings.Join(slices.Compact(addresses), ", "))
+	text := fmt.Sprintf("--join of %s names %s, where the cluster has no node any more: give the addresses of current nodes at the next start", strings.Join(nodes, ", "), strings.Join(slices.Compact(addresses), ", "))
 	return []Finding{{ID: "stale-join", Severity: Warning, Text: text}}
 }
 
-// ofMissingJoin finds nodes that have peers, and would know none of them after losing their disk.
+// ofMissingJoin reports nodes of a multi-node cluster that have no other node in --join, and so
+// could not find the cluster after losing their disk.
 func ofMissingJoin(plan wire.PlacementPlan) (all []Finding) {
 	for _, n := range plan.Nodes {
 		if n.LacksJoin && len(plan.Nodes) > 1 {
@@ -273,7 +281,8 @@ func ofSplits(status wire.ClusterStatus) (all []Finding) {
 	return all
 }
 
-// withoutFirstSnapshot lists the nodes of a new shard that have no snapshot of it, or do not say.
+// withoutFirstSnapshot lists the nodes whose replica of a new shard has no snapshot of its own yet,
+// or did not answer.
 func withoutFirstSnapshot(status wire.ClusterStatus, shard wire.Shard) (nodes []string) {
 	for _, s := range status.Shards {
 		for _, r := range s.Replicas {

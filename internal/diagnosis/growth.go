@@ -19,7 +19,8 @@ func ofSmallDisks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	return all
 }
 
-// ofAutomaticSplits says why the cluster has split shards lately, and which it could not split.
+// ofAutomaticSplits reports the recent automatic splits with their reasons, and the splits that
+// were needed but refused.
 func ofAutomaticSplits(plan wire.PlacementPlan) (all []Finding) {
 	for _, s := range plan.AutomaticSplits {
 		if s.Refusal != "" {

@@ -11,7 +11,7 @@ import (
 // Readiness says whether a node serves requests.
 type Readiness string
 
-// The values of Readiness, as people read them.
+// The values of Readiness. They are shown to users as they are.
 const (
 	Ready       Readiness = "yes"
 	NotReady    Readiness = "no"
@@ -27,8 +27,8 @@ type Node struct {
 	NonVoting bool      `json:"non_voting,omitempty"`
 	Ready     Readiness `json:"ready"`
 	Replicas  int       `json:"replicas"`
-	Answering int       `json:"answering"` // replicas; the fields below are about these
-	Leads     int       `json:"leads"`     // shards
+	Answering int       `json:"answering"` // number of replicas that answered; the fields below cover only these
+	Leads     int       `json:"leads"`     // number of shards that the node leads
 	Keys      uint64    `json:"keys"`
 	Bytes     uint64    `json:"bytes"`
 	Quota     uint64    `json:"quota"` // bytes
@@ -41,8 +41,8 @@ type Node struct {
 	reasons        byReason // why replicas are not ready, or could not be asked
 }
 
-// Nodes lists the nodes of a cluster by name: those of its table, and members of shards that are
-// not in the table yet.
+// Nodes returns the nodes of a cluster, sorted by name. It includes the nodes in the slot table,
+// and members of shards that have not registered in the table yet.
 func Nodes(status wire.ClusterStatus) []*Node {
 	nodes := []*Node{}
 	find := func(name, api string) *Node {
@@ -101,9 +101,9 @@ func (n *Node) add(shard wire.Shard, replica wire.ReplicaStatus) {
 	}
 }
 
-// byReason collects the shards that the same is said of.
+// byReason groups shards by a message that applies to them.
 type byReason struct {
-	texts  []string // in order
+	texts  []string // in the order in which they were first added
 	shards map[string][]wire.Shard
 }
 

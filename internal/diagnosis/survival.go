@@ -8,8 +8,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Survival says in one sentence which failures all shards would survive now. Only voters that
-// answer count. It returns "" if a shard has no majority already: the findings say that.
+// Survival says in one sentence which failures all shards would currently survive. Only voters that
+// answer are counted. It returns "" if a shard has already lost its majority, because the findings
+// report that.
 func Survival(status wire.ClusterStatus) string {
 	spare, more := len(status.Table.Nodes), ""
 	for _, shard := range status.Shards {
@@ -38,14 +39,17 @@ func Survival(status wire.ClusterStatus) string {
 	return "survives the loss of " + nodes + ", but not that of " + strings.Join(vital, " or ")
 }
 
-// ServesAllKeys reports whether the status shows that every key can be read and written. In doubt
-// it reports false: a split stops some keys for a while, and almost full memory refuses some puts.
+// ServesAllKeys reports whether the status shows that every key can be read and written. It errs on
+// the side of false: a split blocks some keys for a while, and a node whose memory is almost full
+// refuses some puts.
 func ServesAllKeys(status wire.ClusterStatus) bool {
 	return len(status.Shards) > 0 && len(status.Table.Splits) == 0 && len(ofMemory(Nodes(status))) == 0 &&
 		!slices.ContainsFunc(status.Shards, func(shard wire.ShardStatus) bool { return !serves(shard) })
 }
 
-// serves needs more than a leader: one that has lost its followers goes on for a second.
+// serves reports whether a shard has a ready leader and a majority of ready voters in that leader's
+// term. Checking for a leader is not enough, because a leader that has lost its followers keeps its
+// role for about a second.
 func serves(shard wire.ShardStatus) bool {
 	ready := func(r wire.ReplicaStatus) bool { return answers(r) && r.Status.Ready }
 	leader := votersOf(shard, func(r wire.ReplicaStatus) bool { return ready(r) && r.ID == shard.Leader })
@@ -63,7 +67,8 @@ func votersOf(shard wire.ShardStatus, counts func(wire.ReplicaStatus) bool) []wi
 	return slices.DeleteFunc(slices.Clone(shard.Replicas), func(r wire.ReplicaStatus) bool { return !counts(r) })
 }
 
-// votingZones lists the zones of the nodes that vote, in order. Nodes without a zone are in "".
+// votingZones returns the sorted zones of the voting nodes. Nodes without a zone are in the zone
+// "".
 func votingZones(table wire.Table) (zones []string) {
 	for _, n := range table.Nodes {
 		if !n.NonVoting {
@@ -81,7 +86,8 @@ func zoneName(zone string) string {
 	return "zone " + zone
 }
 
-// stoppedWithout lists the shards that have no majority of voters that count outside a zone.
+// stoppedWithout lists the shards that would have no majority if a zone failed. Only voters for
+// which counts returns true are considered.
 func stoppedWithout(status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool) (shards []wire.Shard) {
 	remains := func(r wire.ReplicaStatus) bool { return counts(r) && status.Table.ZoneOf(r.ID) != zone }
 	for _, shard := range status.Shards {
@@ -92,8 +98,9 @@ func stoppedWithout(status wire.ClusterStatus, zone string, counts func(wire.Rep
 	return shards
 }
 
-// ofZones finds zones that shards cannot do without, even if all other nodes work. Whoever has only
-// one zone, or one replica of each shard, knows that.
+// ofZones reports zones whose loss would stop a shard, even if all other nodes work. It reports
+// nothing for a cluster with a single zone or a single replica per shard, whose operator already
+// knows this.
 func ofZones(status wire.ClusterStatus) (all []Finding) {
 	zones := votingZones(status.Table)
 	if len(zones) < 2 || status.Table.Settings.Replicas == 1 {
@@ -114,8 +121,9 @@ func ofZones(status wire.ClusterStatus) (all []Finding) {
 
 const usualReplicas = 3
 
-// ofReplicaCount finds that somebody has asked for more replicas than there are nodes. With the
-// default, a small cluster is no mistake.
+// ofReplicaCount reports that more replicas are configured than there are voting nodes. It stays
+// silent up to the default number of replicas, because a small cluster with default settings is not
+// a mistake.
 func ofReplicaCount(table wire.Table) []Finding {
 	voting := slices.DeleteFunc(slices.Clone(table.Nodes), func(n wire.Node) bool { return n.NonVoting })
 	wanted := int(table.Settings.Replicas)
@@ -126,7 +134,7 @@ func ofReplicaCount(table wire.Table) []Finding {
 	return []Finding{{ID: "too-few-nodes", Severity: Warning, Text: text}}
 }
 
-// ofLeaderZone finds that the zone of leaders has no effect, because its nodes were removed.
+// ofLeaderZone reports a leader zone that has no effect because it no longer has a voting node.
 func ofLeaderZone(table wire.Table) []Finding {
 	zone := table.Settings.LeaderZone
 	if zone == "" || slices.Contains(votingZones(table), zone) {

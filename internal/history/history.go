@@ -1,5 +1,5 @@
-// Package history keeps the last minutes of a server's rate, latency and memory, for the graphs of
-// the console.
+// Package history records a server's request rate, latency and memory use over the last few
+// minutes, for the graphs of the console.
 package history
 
 import (
@@ -17,13 +17,13 @@ const (
 	interval   = 2 * time.Second
 	maxSamples = int(5 * time.Minute / interval)
 
-	// Bucket i counts latencies up to 2^(i/8) µs, so a percentile is at most 9 % too high. The last
-	// one ends at two minutes, and also counts all longer ones.
+	// Histogram bucket i counts latencies up to 2^(i/8) µs, so a percentile is at most 9 % too
+	// high. The last bucket ends at about two minutes, and also counts all longer latencies.
 	bucketsPerDoubling = 8
 	buckets            = 27 * bucketsPerDoubling
 )
 
-// Recorder is safe for concurrent use. Its zero value is ready.
+// Recorder collects the samples. Its zero value is ready to use, and it is safe for concurrent use.
 type Recorder struct {
 	counts [buckets]atomic.Uint32 // since the last sample
 
@@ -53,7 +53,8 @@ func (r *Recorder) Run(ctx context.Context, dataBytes func() uint64) {
 	}
 }
 
-// takeCounts empties the buckets.
+// takeCounts resets the histogram, and returns the number of operations in it and their 99th
+// percentile latency.
 func (r *Recorder) takeCounts() (operations uint64, p99Micros int64) {
 	var upTo [buckets]uint64
 	for i := range upTo {

@@ -17,8 +17,8 @@ type jsonBodies struct {
 	budget *budget.Budget
 }
 
-// read checks the permission again: the sender may have held back the body until after the token
-// was revoked.
+// read decodes the body and then checks the admin permission again, because the sender may have
+// delayed the body until after its token was revoked.
 func (b jsonBodies) read(w http.ResponseWriter, req *http.Request, into any) error {
 	if err := httpio.ReadJSON(w, req, b.budget, into); err != nil {
 		return err
@@ -28,25 +28,26 @@ func (b jsonBodies) read(w http.ResponseWriter, req *http.Request, into any) err
 
 type noteKey struct{}
 
-// noteChange adds to the audit log what the path of a request does not say.
+// noteChange adds a detail to the request's audit log entry, for information that is not in the
+// path.
 func noteChange(req *http.Request, what string) {
 	if note, ok := req.Context().Value(noteKey{}).(*string); ok {
 		*note = what
 	}
 }
 
-// auditLog says who changed what. It has no secrets, keys or values.
+// auditLog records who changed what. Its entries contain no secrets, keys or values.
 type auditLog struct {
 	auth *auth.Authorizer
 	log  *slog.Logger
 }
 
-// record logs a request that ended with err. The log of a node sums up lines that repeat, but not
-// those with admin=true.
+// record logs a request and its outcome; err is nil for a success. A node's log suppresses repeated
+// lines, but never those with admin=true.
 func (a auditLog) record(w http.ResponseWriter, req *http.Request, operation, what string, err error) {
 	who, outcome := a.auth.Caller(req.Context()), string(wire.Applied)
 	if err != nil {
-		if who.Name == "" && a.auth.Enabled() { // anybody can send any number of such requests
+		if who.Name == "" && a.auth.Enabled() { // skip failed anonymous requests, because anybody could flood the log with them
 			return
 		}
 		failed := wire.AsError(err)

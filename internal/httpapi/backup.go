@@ -45,7 +45,7 @@ func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
 	if req.Method == http.MethodHead {
 		return nil
 	}
-	// an error: the client has gone away, and nobody is left to tell
+	// Ignore the error, because the reply has begun and the error can no longer be reported.
 	_ = httpio.SendBody(w, -1, func(out io.Writer) error { return taken.WriteArchive(out, h.auth.MaySeeTokens(req.Context())) })
 	return nil
 }

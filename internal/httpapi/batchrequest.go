@@ -15,10 +15,10 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// readBatch reads the NDJSON body of a batch: at most wire.MaxBatchOperations, and
-// wire.MaxBatchBytes or what the largest value needs, else the error has CodeValueTooLarge. A
-// malformed line fails only itself. Empty lines are skipped and not counted. held has the memory of
-// all that is returned.
+// readBatch reads the NDJSON body of a batch. A batch may have at most wire.MaxBatchOperations
+// lines and kv.MaxBatchBytes(maxValue) bytes; a larger batch fails with CodeValueTooLarge. A
+// malformed line fails only its own item. Empty lines are skipped and not counted. The memory for
+// the returned items is charged to held.
 func readBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) ([]kv.BatchItem, error) {
 	if len(r.Header[wire.HeaderIdempotencyKey]) > 0 {
 		return nil, wire.Invalid("a batch takes no %s header: each line has its own idempotency_key", wire.HeaderIdempotencyKey)
@@ -36,7 +36,7 @@ func readBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *bud
 	}
 	most := min(bytes.Count(body, []byte{'\n'})+1, wire.MaxBatchOperations)
 	if err := httpio.TakeMemory(held, int64(len(body)+most*kv.BatchItemBytes+httpio.StreamBytes)); err != nil {
-		// the operations have copies of their keys and values; then comes the reply
+		// The budget has no room for the copies of the keys and values, and for the reply's buffer.
 		return nil, err
 	}
 	items := make([]kv.BatchItem, 0, most)
@@ -61,14 +61,15 @@ func parseBatchLine(line []byte, maxValue int64) kv.BatchItem {
 
 func parseBatchOperation(line []byte, maxValue int64) (kv.Request, error) {
 	if op, ok := wire.ParseUsualOperation(line); ok {
-		// A write can stay queued after its request has ended. It must not keep the body alive.
+		// Copy the key and value of a write. It can stay queued after its request has ended, and
+		// must not keep the whole body in memory.
 		if op.Op != "get" {
 			op.Key, op.Value = bytes.Clone(op.Key), bytes.Clone(op.Value)
 		}
 		return batchRequest(op, maxValue)
 	}
-	// encoding/json would silently turn what is not Unicode into U+FFFD: another key than the
-	// client meant.
+	// encoding/json would silently replace invalid Unicode with U+FFFD, and the operation would
+	// then use a different key than the client meant.
 	if !wire.ValidText(line) {
 		return kv.Request{}, wire.Invalid("the line is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
 	}
@@ -131,7 +132,7 @@ func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
 
 func checkBatchKey(op wire.BatchOperation, maxValue int64) error {
 	if len(op.Key) == 0 {
-		return wire.Invalid("the key is missing or empty: give key, or key_base64 for bytes that are no text, 1 to %d bytes", wire.MaxKeyBytes)
+		return wire.Invalid("the key is missing or empty: give key, or key_base64 for bytes that are not text, 1 to %d bytes", wire.MaxKeyBytes)
 	}
 	if err := kv.CheckKey(len(op.Key)); err != nil {
 		return err

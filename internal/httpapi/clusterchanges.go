@@ -37,7 +37,7 @@ func (h clusterHandlers) changeSettings(w http.ResponseWriter, req *http.Request
 	if err := h.bodies.read(w, req, &change); err != nil {
 		return err
 	}
-	what, _ := json.Marshal(change) // it was JSON a moment ago
+	what, _ := json.Marshal(change) // cannot fail, because change was just decoded from JSON
 	noteChange(req, string(what))
 	reply, err := h.manager.Settings.Change(req.Context(), change)
 	return httpio.ReplyJSON(w, reply, err)
@@ -97,7 +97,7 @@ func (h clusterHandlers) shardOfPath(req *http.Request) (wire.Shard, error) {
 	text := mux.Vars(req)["shard"]
 	shard, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		return 0, wire.Invalid("shard %q is not the number of one, such as 0", text)
+		return 0, wire.Invalid("shard %q is not a shard number, such as 0", text)
 	}
 	return wire.Shard(shard), h.manager.Shards.Check(wire.Shard(shard))
 }
@@ -150,10 +150,10 @@ func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
 	return httpio.ReplyJSON(w, reply, err)
 }
 
-// splitPreview is what would leave a shard, for the console.
+// splitPreview tells the console which buckets a split would move to the new shard.
 type splitPreview struct {
 	Slots   store.PlaceSet       `json:"slots"`
-	Buckets [store.SlotCount]int `json:"buckets"` // how many of each slot
+	Buckets [store.SlotCount]int `json:"buckets"` // by slot: the number of buckets that would move
 }
 
 func (h clusterHandlers) splitPlan(w http.ResponseWriter, req *http.Request) error {

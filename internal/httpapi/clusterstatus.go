@@ -59,7 +59,8 @@ func (h statusHandlers) usage(w http.ResponseWriter, req *http.Request) error {
 	return httpio.ReplyJSON(w, reply, err)
 }
 
-// overview sends server-sent events, until the client disconnects or its token ends.
+// overview streams overviews as server-sent events, until the client disconnects, its token becomes
+// invalid, or the server stops.
 func (h statusHandlers) overview(w http.ResponseWriter, req *http.Request) error {
 	ctx, end := h.auth.WhileValid(req.Context())
 	defer end()

@@ -109,8 +109,8 @@ func cutTag(text string) (tag string, weak bool, rest string, ok bool) {
 	return tag, weak, rest, ok && !strings.ContainsFunc(tag, bad) && (rest == "" || rest[0] == ',')
 }
 
-// revisionOf gives the revision that a tag stands for; false if the server never gives such a tag.
-// Tags are compared as text, so "007" stands for no revision.
+// revisionOf returns the revision that an entity tag stands for. It reports false for a tag that
+// the server never issues. Tags are compared as text, so "007" does not stand for revision 7.
 func revisionOf(tag string) (store.Revision, bool) {
 	number, err := strconv.ParseUint(tag, 10, 64)
 	return store.Revision(number), err == nil && tag[0] != '0' && number != uint64(kv.NoRevision)

@@ -22,8 +22,9 @@ func newEventStream(w http.ResponseWriter) *eventStream {
 	return &eventStream{httpio.NewBuffer(w, eventBuffer)}
 }
 
-// Event writes one event with data as JSON. id may be "": then the last one stays in force.
-// Large values are encoded piece by piece: otherwise each watcher that does not read holds a copy.
+// Event writes one event with data encoded as JSON. If id is "", the client keeps the id of the
+// previous event. Large values are encoded in pieces, because otherwise every watcher that stops
+// reading would keep a whole encoded copy in memory.
 func (s *eventStream) Event(event, id string, data any) error {
 	if change, ok := data.(wire.KeyEvent); ok && change.IsLarge() {
 		s.begin(event, id)
@@ -42,7 +43,8 @@ func (s *eventStream) Event(event, id string, data any) error {
 	return err
 }
 
-// begin writes an event up to its data. The buffer keeps the first error.
+// begin writes the part of an event that precedes its data. Errors can be ignored here, because the
+// buffer returns its first error again on later writes.
 func (s *eventStream) begin(event, id string) {
 	_, _ = s.WriteString("event: " + event + "\n")
 	if id != "" {
@@ -51,19 +53,19 @@ func (s *eventStream) begin(event, id string) {
 	_, _ = s.WriteString("data: ")
 }
 
-// ID tells a new id without an event. It also shows that the connection is alive.
+// ID sends a new event id without an event. It also serves as a heartbeat.
 func (s *eventStream) ID(id string) error {
 	_, err := s.WriteString("id: " + id + "\n\n")
 	return err
 }
 
-// A browser's EventSource cannot set headers, and never connects again after a status other than
-// 200 (WHATWG, HTML Living Standard, 9.2.2).
+// The code below supports a browser's EventSource, which cannot set headers and never reconnects
+// after a status other than 200 (WHATWG, HTML Living Standard, 9.2.2).
 
-// tokenParameter has the token of a watch in its URL, as in RFC 6750, 2.3.
+// tokenParameter is the query parameter that carries the token of a watch, as in RFC 6750, 2.3.
 const tokenParameter = "access_token"
 
-// tokenOfURL returns "" unless the request is a watch with a token in its URL.
+// tokenOfURL returns the token in the URL of a watch request. For all other requests it returns "".
 func tokenOfURL(req *http.Request) string {
 	if req.URL.Path != wire.PathWatch {
 		return ""
@@ -71,8 +73,8 @@ func tokenOfURL(req *http.Request) string {
 	return req.URL.Query().Get(tokenParameter)
 }
 
-// eventSourceShouldRetry reports whether an EventSource has sent the request, and the error is
-// temporary.
+// eventSourceShouldRetry reports whether the request came from an EventSource and the error is
+// temporary. Such an error is sent as an event with status 200, so that the EventSource reconnects.
 func eventSourceShouldRetry(req *http.Request, failed *wire.Error) bool {
 	status := wire.Codes[failed.Code].Status
 	isTemporary := status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusMisdirectedRequest
@@ -84,5 +86,5 @@ func failAsEvent(w http.ResponseWriter, failed *wire.Error) {
 	out := newEventStream(w)
 	w.Header().Set(wire.HeaderOutcome, string(failed.Outcome()))
 	_ = out.Event(wire.EventEnd, "", failed.Problem())
-	_ = out.Flush() // an error: the client has disconnected
+	_ = out.Flush() // an error means that the client has disconnected
 }

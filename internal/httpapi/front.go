@@ -13,9 +13,9 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Headers of every reply to a client. Caches may keep nothing: a value is out of date at once, and
-// in a cluster that was created anew revisions begin at 1 again, so that "1" may stand for another
-// value. nosniff keeps browsers from running a value as a script.
+// Header values for replies to clients. no-store forbids caching, because a value can change at any
+// time, and because revisions start at 1 again in a recreated cluster, so the same ETag can stand
+// for a different value. nosniff keeps browsers from running a value as a script.
 var (
 	noStore         = []string{"no-store"}
 	noSniff         = []string{"nosniff"}
@@ -42,7 +42,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 // authenticate returns the request with its caller in the context.
 func (s *Server) authenticate(req *http.Request) (*http.Request, error) {
 	if !s.cfg.Auth.Enabled() {
-		return req, nil // without copying it
+		return req, nil // avoid the copy that WithContext makes
 	}
 	sent := auth.Credentials{Cookie: cookieOf(req)}
 	sent.Token, sent.HasToken = access.TokenOf(req.Header)
@@ -65,12 +65,12 @@ func (s *Server) checkRequest(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	if strings.IndexByte(req.RequestURI, '#') >= 0 {
-		return wire.Invalid("the address has a #, which begins what browsers keep to themselves: write %%23 for a key with this character")
+		return wire.Invalid("the address has a #, which starts a URL fragment and must not be sent: write %%23 for a key with this character")
 	}
 	if len(req.TransferEncoding) > 0 {
-		// net/http does not tell whether there was a Content-Length, too. A proxy that goes by that
-		// one may have sent the next request where this one ends for us: nothing more is read from
-		// such a connection. RFC 9112, 6.1.
+		// Close the connection after this request, to prevent request smuggling (RFC 9112, 6.1).
+		// net/http does not reveal whether the request also had a Content-Length. A proxy that went
+		// by that header would disagree with this server about where the next request begins.
 		w.Header()["Connection"] = connectionClose
 	}
 	switch req.Method {
@@ -78,16 +78,17 @@ func (s *Server) checkRequest(w http.ResponseWriter, req *http.Request) error {
 		return nil
 	case http.MethodPut, http.MethodPost:
 		if req.ProtoMajor == 1 && req.ProtoMinor == 0 && req.ContentLength == 0 && len(req.Header["Content-Length"]) == 0 {
-			return wire.Errorf(wire.CodeLengthRequired, "a request of HTTP/1.0 must say in Content-Length how long its body is, also if there is none: the value would be taken for empty")
+			return wire.Errorf(wire.CodeLengthRequired, "a request of HTTP/1.0 must say in Content-Length how long its body is, even if it has no body: otherwise the value would be stored as empty")
 		}
 		return checkContent(w, req.Header)
 	case http.MethodDelete, http.MethodOptions, http.MethodPatch, http.MethodConnect, http.MethodTrace:
 		return nil // each path says which methods it has
 	}
-	return wire.Errorf(wire.CodeNotImplemented, "this is no method that the server knows: use GET, HEAD, PUT, POST or DELETE, in capitals")
+	return wire.Errorf(wire.CodeNotImplemented, "the server does not know this method: use GET, HEAD, PUT, POST or DELETE, in capitals")
 }
 
-// checkContent refuses a body that is encoded or incomplete: it would be stored as it is.
+// checkContent refuses a body that is compressed, partial or a multipart form, because its raw
+// bytes would be stored as the value.
 func checkContent(w http.ResponseWriter, h http.Header) error {
 	for _, coding := range h["Content-Encoding"] {
 		if coding != "" && !strings.EqualFold(coding, "identity") {
@@ -96,7 +97,7 @@ func checkContent(w http.ResponseWriter, h http.Header) error {
 		}
 	}
 	if len(h["Content-Range"]) > 0 {
-		return wire.Invalid("Content-Range: a part of a value cannot be written, and nothing was: send the whole value without this header")
+		return wire.Invalid("Content-Range: a part of a value cannot be written, so nothing was written: send the whole value without this header")
 	}
 	if kind, _, _ := mime.ParseMediaType(h.Get("Content-Type")); kind == "multipart/form-data" {
 		return wire.Errorf(wire.CodeContent, "a form of several parts is not understood, and would be stored with its separators: send the bytes alone (with curl: --data-binary @FILE instead of -F)")
@@ -104,14 +105,14 @@ func checkContent(w http.ResponseWriter, h http.Header) error {
 	return nil
 }
 
-// clusterRule keeps a client from using another cluster than it means to.
+// clusterRule keeps a client from accidentally using a different cluster than it intends to.
 type clusterRule struct {
 	cluster Cluster
-	header  atomic.Pointer[[1]string] // the id, shared by all replies; nil: not known yet
+	header  atomic.Pointer[[1]string] // header value with the cluster id, shared by all replies; nil until the id is known
 }
 
-// check names the cluster in the reply to a client, and refuses a request that names
-// another. Both a client and a proxy may name one.
+// check adds the cluster id to the reply, and refuses a request that names a different cluster id.
+// The header can hold several ids, because both the client and a proxy may add one.
 func (c *clusterRule) check(w http.ResponseWriter, req *http.Request) error {
 	own := c.header.Load()
 	if own == nil && c.cluster.ClusterID() != "" {

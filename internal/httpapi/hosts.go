@@ -12,13 +12,14 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// hostRule says under which host names the server answers. It protects against DNS rebinding: an
-// attacker lets a host name of their own point to 127.0.0.1, and a page under that name may then
-// read every reply. The browser still sends the name in the header Host.
+// hostRule decides under which host names the server answers. It protects against DNS rebinding, in
+// which an attacker points a host name of their own at 127.0.0.1, so that a web page under that
+// name can read every reply. The attack is detectable because the browser still sends the
+// attacker's name in the Host header.
 type hostRule struct {
 	names      map[string]bool // lower case, without ports
 	any        bool
-	everywhere bool // on all addresses, not on loopback only
+	everywhere bool // check requests to all local addresses, not only those to loopback
 }
 
 // newHostRule allows the names that the operator has given, and those that the server is known to
@@ -37,7 +38,7 @@ func (r hostRule) check(req *http.Request) error {
 		return nil
 	}
 	if strings.HasPrefix(req.URL.Path, pathHealth) {
-		// nothing to be read there, and load balancers send names of their own
+		// Health checks reveal no data, and load balancers send host names of their own.
 		return nil
 	}
 	return wire.Errorf(wire.CodeForeignHost, "the request is addressed to %s, a name that this server does not know as its own, as when a web page tricks a browser: use its address or localhost, "+
@@ -62,9 +63,9 @@ func hostName(host string) string {
 	return strings.ToLower(strings.TrimSuffix(host, "."))
 }
 
-// notInPublicDNS reports whether nobody can register this name to attack the server: it is an
-// address, it has no dot, as names of containers and in /etc/hosts, or it ends in a domain that
-// public DNS does not have.
+// notInPublicDNS reports whether host is a name that an attacker cannot register. That is true of
+// IP addresses, of names without a dot (such as container names and most names in /etc/hosts), and
+// of names under a top-level domain that public DNS does not have.
 func notInPublicDNS(host string) bool {
 	name := hostName(host)
 	last := name[strings.LastIndexByte(name, '.')+1:]
@@ -81,7 +82,7 @@ func notInPublicDNS(host string) bool {
 func CheckHostNames(names []string) error {
 	for _, name := range names {
 		if bare := hostName(name); bare == "" || strings.ContainsAny(bare, "/:@?# \t\"") {
-			return fmt.Errorf("%q is no host name: write one such as kv.example.org, with a port only if pages are served there, or * for any", name)
+			return fmt.Errorf("%q is not a host name: write one such as kv.example.org, with a port only if pages are served there, or * for any", name)
 		}
 	}
 	_, err := newOriginRule(names)

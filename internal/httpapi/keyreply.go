@@ -9,7 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// Values that many replies share. Nobody changes a header's value list in place.
+// Header values that many replies share. Sharing is safe because no code modifies a header's slice
+// of values in place.
 var (
 	octetStream = []string{"application/octet-stream"}
 	plainText   = []string{"text/plain" + wire.CharsetUTF8}
@@ -30,7 +31,7 @@ func writeSuccess(h http.Header, p *kv.Reply, req *kv.Request) {
 		text = f.cut(append(text, '"'))
 	}
 	tag := f.n
-	// net/http gives the length of what it holds back, without a header here
+	// For a short body that fits into its buffer, net/http sets Content-Length itself.
 	long := op == kv.Head || p.Size > httpio.BufferedBytes
 	if long {
 		text = f.uint(text, uint64(p.Size))

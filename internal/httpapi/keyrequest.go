@@ -25,7 +25,7 @@ func parseRequest(r *http.Request) (kv.Request, error) {
 		if path, req.Operation, err = cutAction(path); err != nil {
 			return req, err
 		}
-		if r.ContentLength != 0 { // curl -d by=5 would otherwise add 1
+		if r.ContentLength != 0 { // otherwise "curl -d by=5" would silently add 1 instead of 5
 			return req, wire.Invalid("a POST to a key takes no body: give parameters in the URL, as in /increment?by=5 or /expiry?ttl=30s; to store a value use PUT")
 		}
 	case http.MethodGet:
@@ -57,7 +57,8 @@ func parseRequest(r *http.Request) (kv.Request, error) {
 	return req, err
 }
 
-// cutAction takes the last part of a path, which says what a POST does to the key before it.
+// cutAction splits the path of a POST into the path of the key and the operation that its last
+// segment names.
 func cutAction(path string) (rest string, op kv.Operation, err error) {
 	for _, action := range []kv.Operation{kv.Increment, kv.SetExpiry} {
 		rest, found := strings.CutSuffix(path, "/"+action.String())
@@ -136,7 +137,7 @@ func parseExpiry(values url.Values, req *kv.Request) (err error) {
 	case values.Has("ttl") && values.Has("expires_at"):
 		return wire.Invalid("ttl and expires_at exclude each other: give one")
 	case values.Has("expires_at"):
-		// The + of a zone arrives as a space unless it was percent-encoded.
+		// The + of a time zone offset arrives as a space unless it was percent-encoded.
 		if req.ExpiresAt, err = wire.ParseDeadline(strings.ReplaceAll(values.Get("expires_at"), " ", "+")); err != nil {
 			return wire.Invalid("%v", err)
 		}
@@ -149,7 +150,8 @@ func parseExpiry(values url.Values, req *kv.Request) (err error) {
 	return err
 }
 
-// parseTTL reads a time to live. The state machine counts whole ms, so a part of one is rounded up.
+// parseTTL parses a time to live. It rounds up to whole milliseconds, which is the unit of the
+// state machine.
 func parseTTL(text string) (time.Duration, error) {
 	ttl, err := wire.ParseDuration(text)
 	if err != nil {

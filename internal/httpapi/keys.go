@@ -18,7 +18,7 @@ type keyHandlers struct {
 	budget   *budget.Budget
 	maxValue int64
 	metrics  *metrics
-	streams  httpio.StreamPool // a new buffer for each batch would be much of the garbage
+	streams  httpio.StreamPool // pooled, because a new buffer for each batch would create much garbage
 }
 
 // key answers /v1/kv/{key}.
@@ -31,8 +31,8 @@ func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
 		}
 		return err
 	}
-	// The service checks this, too. But a caller without permission must not make a value take
-	// memory.
+	// The service checks the permission too. Checking it here first keeps an unauthorized caller
+	// from making the server hold a value in memory.
 	if err := h.auth.CheckRequest(httpReq.Context(), &req); err != nil {
 		return err
 	}
@@ -52,8 +52,8 @@ func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
 	}
 	h.metrics.countKey(req.Operation, reply.Outcome, reply.Code, start)
 	if writeReply(w, &req, &reply) != nil && reply.Body != nil {
-		// The reply has a Content-Length: from a closed connection the client knows that the value
-		// is not complete.
+		// Abort the connection. The reply has a Content-Length, so the client can tell that the
+		// value is incomplete.
 		panic(http.ErrAbortHandler)
 	}
 	return nil
@@ -98,7 +98,7 @@ func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error
 		line, code := lines.next(i, &items[i].Request, results)
 		if !o.Auto {
 			h.metrics.observe(time.Since(start))
-		} else if code != wire.CodeSendAlone { // that one is counted when it comes again
+		} else if code != wire.CodeSendAlone { // such an operation is counted when the client resends it on its own
 			h.metrics.countKey(items[i].Request.Operation, line.Outcome, code, start)
 		}
 		if out.Result(&line) != nil {
@@ -112,7 +112,7 @@ func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error
 // resultLines formats the results of a batch.
 type resultLines struct {
 	auto    bool
-	receipt *wire.Receipt // the last one, which the next lines share if theirs is equal
+	receipt *wire.Receipt // the previous line's receipt, reused for following lines with an equal receipt
 }
 
 // next returns line i, and the code of its problem, if any.
@@ -132,7 +132,8 @@ func (l *resultLines) next(i int, req *kv.Request, results kv.Results) (line wir
 	return line, line.Problem.Code
 }
 
-// addHeaders adds what the reply to a single request has in its headers.
+// addHeaders adds to a result line the information that the reply to a single request carries in
+// its headers.
 func (l *resultLines) addHeaders(line *wire.BatchResult, reply *kv.Reply) {
 	if l.receipt == nil || *l.receipt != reply.Receipt {
 		l.receipt = new(reply.Receipt)

@@ -23,8 +23,8 @@ type listingHandler struct {
 	streams *httpio.StreamPool
 }
 
-// serve sends a page of rows. A failure before the first line is an ordinary reply; a later one is
-// in the last line.
+// serve sends one page of a listing. A failure before the first line is sent as an ordinary error
+// reply. A later failure is reported in the last line.
 func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 	query, err := parseListing(req)
 	if err != nil {
@@ -55,11 +55,12 @@ func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 	if query.CountOnly {
 		end.Count = int(listing.Count())
 	}
-	_ = stream.End(end) // an error: the client has disconnected
+	_ = stream.End(end) // an error means that the client has disconnected
 	return nil
 }
 
-// quality returns the weight that Accept gives a media type by its name; 0 if it does not name it.
+// quality returns the q value that the Accept header gives to mediaType, or 0 if the header does
+// not name that type. Wildcards are ignored.
 func quality(req *http.Request, mediaType string) float64 {
 	for accepted := range strings.SplitSeq(strings.Join(req.Header["Accept"], ","), ",") {
 		if name, parameters, _ := mime.ParseMediaType(accepted); name == mediaType {
@@ -98,7 +99,8 @@ func parseListing(req *http.Request) (query kv.ScanQuery, err error) {
 	return query, checkListing(&query, values)
 }
 
-// maxBoundBytes leaves room for the bound just above a key: that key and a zero byte.
+// maxBoundBytes is one more than the longest key, because the bound just above a key is that key
+// followed by a zero byte.
 const maxBoundBytes = wire.MaxKeyBytes + 1
 
 func checkListing(q *kv.ScanQuery, given url.Values) error {

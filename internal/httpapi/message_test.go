@@ -36,7 +36,7 @@ func TestRefusalsSayWhatIsWrong(t *testing.T) {
 		{request{method: "GET", path: absent}, wire.CodeNotFound, "no such key", "absent"},
 		{request{method: "POST", path: "/v1/cluster/shards/9/snapshot"}, wire.CodeNoSuchShard, "no such shard", "no shard 9: the shards are 0, 1, 2"},
 		{request{method: "POST", path: "/v1/cluster/shards/9/transfer-leader"}, wire.CodeNoSuchShard, "no such shard", "no shard 9: the shards are 0, 1, 2"},
-		{request{method: "POST", path: "/v1/cluster/shards/-1/snapshot"}, wire.CodeInvalidRequest, "malformed", `"-1" is not the number of one`},
+		{request{method: "POST", path: "/v1/cluster/shards/-1/snapshot"}, wire.CodeInvalidRequest, "malformed", `"-1" is not a shard number`},
 		{request{method: "POST", path: "/v1/cluster/shards/0/snapshot?wait=1"}, wire.CodeInvalidRequest, "malformed", "wait"},
 		{request{method: "POST", path: "/v1/cluster/shards/0/snapshot", body: []byte(`{"to":"x"}`)}, wire.CodeInvalidRequest, "malformed", "to"},
 		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader?to=s0n1"}, wire.CodeInvalidRequest, "malformed", `into the body, not into the query: {"to":`},

@@ -23,7 +23,8 @@ type metrics struct {
 	watches    prometheus.Gauge
 	observe    func(time.Duration) // see Config.Observe
 
-	// The frequent ones, looked up once: by operation of a key.
+	// The metrics of the most frequent requests, indexed by key operation. They are looked up once,
+	// to keep label lookups off the hot path.
 	answered [kv.Operations]prometheus.Counter
 	took     [kv.Operations]prometheus.Observer
 }
@@ -51,7 +52,7 @@ func newMetrics(cfg Config, limiter *httpio.Limiter) *metrics {
 	})
 	gauge("kvorum_requests_in_flight", "Requests of clients in flight.", func() float64 { return float64(limiter.Requests()) })
 	gauge("kvorum_request_bytes", "Memory that clients make this process hold: requests, replies, connections.", func() float64 { return float64(cfg.Budget.Used()) })
-	gauge("kvorum_request_bytes_limit", "Most of kvorum_request_bytes; what would exceed it gets 429.", func() float64 { return float64(cfg.Budget.Limit()) })
+	gauge("kvorum_request_bytes_limit", "Upper limit of kvorum_request_bytes. A request that would exceed it gets 429.", func() float64 { return float64(cfg.Budget.Limit()) })
 	for op := range m.answered {
 		name := kv.Operation(op).String()
 		m.answered[op] = m.operations.WithLabelValues(name, string(wire.Applied), "ok")
@@ -108,7 +109,7 @@ func (h metricsHandler) serve(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	families, err := h.gatherer.Gather()
-	if err != nil { // before the reply begins, so that it can be one of ours
+	if err != nil { // gather before the reply begins, so that a failure gets a normal problem body
 		return wire.Errorf(wire.CodeInternal, "the metrics could not be gathered: %v", err)
 	}
 	gathered := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return families, nil })

@@ -8,17 +8,18 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// originRule refuses requests of web pages from other origins. Any page that somebody has open may
-// send requests to every address that their computer reaches, this server included. Browsers say so
-// in the headers Sec-Fetch-Site and Origin, which pages cannot change. Other programs send neither
-// header and are not affected.
+// originRule refuses requests from web pages of other origins. Any page that a user has open can
+// send requests to every address that the user's computer can reach, including this server.
+// Browsers reveal where a request comes from in the headers Sec-Fetch-Site and Origin, which pages
+// cannot change. Other programs send neither header and are not affected.
 type originRule struct {
 	writes *http.CrossOriginProtection
 	named  map[string]bool // the origins that the operator has allowed
 }
 
-// newOriginRule allows pages under the host names that the operator has given, with or without a
-// port. localhost without a port is not enough: any local program may serve pages there.
+// newOriginRule allows pages under the host names that the operator has given, which may include a
+// port. The name localhost without a port is ignored, because any local program could serve pages
+// there.
 func newOriginRule(names []string) (originRule, error) {
 	p := originRule{http.NewCrossOriginProtection(), map[string]bool{}}
 	for _, name := range names {
@@ -35,18 +36,19 @@ func newOriginRule(names []string) (originRule, error) {
 	return p, nil
 }
 
-// crossOriginHeaders are the request headers of the API. headerConsole must not be among them.
+// crossOriginHeaders are the request headers that pages of allowed origins may send. headerConsole
+// must not be among them, because it authorizes writes with the console's cookie.
 const crossOriginHeaders = "Authorization, Cache-Control, Content-Type, If-Match, If-None-Match, Last-Event-ID, " +
 	wire.HeaderIdempotencyKey + ", " + wire.HeaderRequestID + ", " + wire.HeaderCluster
 
-// shareReply lets a page of a named origin read the reply (WHATWG, Fetch, "CORS protocol"). It
-// allows no cookies, so the page needs a token of its own.
+// shareReply lets a page of an allowed origin read the reply (WHATWG, Fetch, "CORS protocol"). It
+// does not allow credentials such as cookies, so the page needs a token of its own.
 func (p originRule) shareReply(h http.Header, req *http.Request) {
 	from := req.Header["Origin"]
 	if len(from) != 1 || !p.named[from[0]] {
 		return
 	}
-	h.Set("Access-Control-Allow-Origin", from[0]) // no Vary is needed: caches may store no reply
+	h.Set("Access-Control-Allow-Origin", from[0]) // Vary is not needed, because no reply may be cached
 	h.Set("Access-Control-Expose-Headers", "*")
 	if req.Method == http.MethodOptions {
 		h.Set("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE")
@@ -59,8 +61,9 @@ func (p originRule) check(req *http.Request) error {
 	h := req.Header
 	from := h.Get("Origin")
 	if from == "" && len(h["Sec-Fetch-Site"]) == 0 {
-		// A browser that sends neither header is old. For a write the header Referer tells where it
-		// comes from. Reads have a Referer also when the user followed a link, so they are allowed.
+		// The request comes from a program or from an old browser. For a write, use the Referer
+		// header to find its origin. Allow reads, because they also have a foreign Referer when the
+		// user has simply followed a link.
 		if reads(req) {
 			return nil
 		}
@@ -72,8 +75,9 @@ func (p originRule) check(req *http.Request) error {
 	if followsLink(req) {
 		return nil
 	}
-	// The standard library lets all reads pass, since pages can't see the replies. But they can run
-	// one as a script, and make the server work. So reads are judged as writes are.
+	// http.CrossOriginProtection allows all reads, because a page cannot see the replies. But a
+	// page can still run a reply as a script, or put load on the server. So check a read as if it
+	// were a write.
 	asked := *req
 	asked.Method = http.MethodPost
 	if len(h["Origin"]) == 0 && from != "" {
@@ -102,7 +106,8 @@ func originOf(page string) string {
 	return at.Scheme + "://" + at.Host
 }
 
-// followsLink reports whether a user opens the address in a browser, by a link or otherwise.
+// followsLink reports whether the request is a top-level navigation in a browser, such as a user
+// following a link.
 func followsLink(req *http.Request) bool {
 	return reads(req) && req.Header.Get("Sec-Fetch-Mode") == "navigate" && req.Header.Get("Sec-Fetch-Dest") == "document"
 }

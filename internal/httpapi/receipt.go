@@ -7,9 +7,9 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// headerValues formats several header values into one text, which costs two allocations for all of
-// them. The text is passed to each method instead of being a field, so that it can stay on the
-// stack.
+// headerValues formats several header values into one buffer, so that all of them together need
+// only two allocations. The buffer is passed to each method instead of being a field, so that it
+// can stay on the stack.
 type headerValues struct {
 	ends [8]int
 	n    int
@@ -38,8 +38,8 @@ func (f *headerValues) values(text []byte, extra int) []string {
 	return values
 }
 
-// single makes a header's value list of the i-th value. Its capacity ends there, so that appending
-// to it does not overwrite the next value.
+// single returns the i-th value as a one-element slice for a header. The slice's capacity is
+// limited, so that appending to it does not overwrite the next value.
 func single(values []string, i int) []string { return values[i : i+1 : i+1] }
 
 // writeReceipt sets the receipt's headers.

@@ -33,8 +33,8 @@ const (
 	pathMetrics    = "/metrics"
 )
 
-// The paths below /console/api are for the console only, and may change with each version. For all
-// changes the console uses the public API.
+// The paths below /console/api are only for the console, and may change in any version. The console
+// makes all changes to data and to the cluster through the public API.
 const (
 	pathConsole     = "/console"
 	pathConsoleFile = "/console/{file:[a-z.]*}"
@@ -50,21 +50,23 @@ type route struct {
 	path      string // a template of gorilla/mux, or a prefix if it ends with a slash
 	methods   string // as in the header Allow, without HEAD; "": the handler checks the method
 	operation string // in metrics and logs
-	// permission is checked before the handler runs. A route without one refuses everybody.
+	// permission is checked before the handler runs. A route that sets no permission refuses
+	// everybody.
 	permission auth.Permission
 
 	// handle returns an error only if it has not begun its reply.
 	handle func(http.ResponseWriter, *http.Request) error
-	// stream replaces handle for a reply without end. While rest runs, the request does not count
-	// as in flight. rest may be nil.
+	// stream is used instead of handle for a reply of unlimited duration. It may return a function
+	// rest that sends the remainder of the reply. While rest runs, the request does not count as in
+	// flight.
 	stream func(http.ResponseWriter, *http.Request) (rest func(), err error)
 
 	unlimited bool // does not count toward Config.MaxRequests
 	uncounted bool // only errors go to the metrics; the handler may count the rest
 }
 
-// routes lists all operations. If several have the same path, the last one also gets the methods
-// that none of them has.
+// routes lists all operations. If several routes have the same path, the last of them also receives
+// the requests whose method none of them supports.
 func (s *Server) routes() []route {
 	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics, httpio.StreamPool{}}
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
@@ -110,7 +112,8 @@ func (s *Server) routes() []route {
 		{path: pathTokens, methods: "GET", operation: "list-tokens", permission: auth.Admin, handle: tokens.list},
 		{path: pathToken, methods: "DELETE", operation: "revoke-token", permission: auth.Admin, handle: tokens.revoke},
 		{path: pathSignIn, methods: "GET, POST, DELETE", operation: "sign-in", permission: auth.Public, handle: signInHandler{s.cfg.Auth, s.audit}.serve},
-		// Monitoring is needed most when the limiter refuses requests.
+		// Monitoring routes are unlimited, because they are needed most when the server is
+		// overloaded.
 		{path: pathHealth + "live", methods: "GET", operation: "health", permission: auth.Health, handle: health.live, unlimited: true, uncounted: true},
 		{path: pathHealth + "ready", methods: "GET", operation: "health", permission: auth.Health, handle: health.ready, unlimited: true, uncounted: true},
 		{path: pathHealth + "replicated", methods: "GET", operation: "health", permission: auth.Health, handle: health.replicated, unlimited: true, uncounted: true},

@@ -97,13 +97,13 @@ func (s *Server) call(r *route, w http.ResponseWriter, req *http.Request) (rest 
 // fail sends an error as its problem body, and counts and logs it.
 func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string, err error, start time.Time) {
 	failed := wire.AsError(err)
-	if failed.Code == wire.CodeMisdirected || failed.Code == wire.CodeSlotMoved { // clients have nobody else to ask
+	if failed.Code == wire.CodeMisdirected || failed.Code == wire.CodeSlotMoved { // internal routing errors: a client can only retry
 		failed = wire.AsError(wire.Errorf(wire.CodeNoLeader, "%s: try again", failed.Detail))
 	}
 	if failed.Code == wire.CodeMethodNotAllowed {
 		h := w.Header()
 		h["Allow"] = []string{h.Get("Allow") + ", " + http.MethodOptions}
-		if req.Method == http.MethodOptions { // it asks for nothing but this header
+		if req.Method == http.MethodOptions { // OPTIONS asks only for the Allow header, so it has succeeded
 			h[wire.HeaderOutcome] = []string{string(wire.Applied)}
 			s.metrics.countOther(operation, nil, start)
 			w.WriteHeader(http.StatusNoContent)
@@ -116,7 +116,8 @@ func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string
 			"code", failed.Code, "outcome", failed.Outcome(), "detail", failed.Detail, "took", time.Since(start))
 	}
 	if failed.Code == wire.CodeUnauthorized && isFromScript(req) {
-		// With "Basic" the browser would ask for a password, in front of the console's own form.
+		// Offer only Bearer. A Basic challenge would make the browser show a password dialog on top
+		// of the console's own sign-in form.
 		w.Header()["Www-Authenticate"] = []string{wire.BearerChallenge}
 	}
 	if eventSourceShouldRetry(req, failed) {
@@ -128,7 +129,7 @@ func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string
 
 func (s *Server) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 	start := time.Now()
-	if req.RequestURI == "*" { // OPTIONS *: what the server can do at all
+	if req.RequestURI == "*" { // "OPTIONS *" asks which methods the server supports in general
 		w.Header()["Allow"] = []string{"GET, HEAD, PUT, POST, DELETE"}
 		s.fail(w, req, "none", wire.Errorf(wire.CodeMethodNotAllowed, "%s is not allowed for *", req.Method), start)
 		return
@@ -140,8 +141,9 @@ func (s *Server) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 	s.fail(w, req, "none", wire.Errorf(wire.CodeNoSuchPath, "there is nothing at this path; %s", hint), start)
 }
 
-// problemFor is the body of the reply to a request that has failed. The outcome of a write with an
-// idempotency key covers all its attempts, and an earlier one may have been applied.
+// problemFor returns the body of the reply to a failed request. For a write with an idempotency
+// key, a temporary error gets the outcome "unknown", because the outcome covers all attempts with
+// that idempotency key and an earlier attempt may have been applied.
 func problemFor(req *http.Request, failed *wire.Error) *wire.Problem {
 	problem := failed.Problem()
 	if !reads(req) && len(req.Header[wire.HeaderIdempotencyKey]) > 0 && problem.Code.IsTemporary() {
@@ -161,7 +163,7 @@ func checkMethod(w http.ResponseWriter, r *http.Request, methods string) error {
 	return methodNotAllowed(r.Method, allowed)
 }
 
-// methodNotAllowed is the error of a request with another method than the allowed ones.
+// methodNotAllowed returns the error for a request whose method is not among the allowed ones.
 func methodNotAllowed(method, allowed string) error {
 	return wire.Errorf(wire.CodeMethodNotAllowed, "%s is not allowed here: use %s", method, allowed)
 }

@@ -29,15 +29,15 @@ type Config struct {
 
 	RequestTimeout time.Duration  // of one request, until its reply begins
 	MaxValueBytes  int64          // largest value
-	MaxRequests    int64          // in flight; more get 429
-	Budget         *budget.Budget // of what clients make this process hold; more gets 429
+	MaxRequests    int64          // limit on requests in flight; further requests get 429
+	Budget         *budget.Budget // limits the memory held for clients; requests beyond it get 429
 
-	// AllowedHosts are names of the operator's under which clients may reach the server, and whose
-	// web pages may send requests; see CheckHostNames. OwnHosts are names that the server is known
-	// to have, with or without ports.
+	// AllowedHosts are host names, given by the operator, under which clients may reach the server
+	// and whose web pages may send requests; see CheckHostNames. OwnHosts are names that the server
+	// is known to have, with or without ports.
 	AllowedHosts, OwnHosts []string
-	// HostsEverywhere: names are checked on all addresses and not on loopback only, as also with
-	// AllowedHosts.
+	// HostsEverywhere makes the server check the Host header of requests to all its addresses, not
+	// only of those to loopback. Setting AllowedHosts has the same effect.
 	HostsEverywhere bool
 
 	Registerer prometheus.Registerer
@@ -65,7 +65,7 @@ type Server struct {
 	bodies  jsonBodies
 	audit   auditLog
 
-	stopping context.Context // ends with EndStreams
+	stopping context.Context // cancelled by EndStreams
 	stop     context.CancelFunc
 }
 
@@ -80,7 +80,8 @@ func New(cfg Config) *Server {
 		bodies:  jsonBodies{cfg.Auth, cfg.Budget},
 		audit:   auditLog{cfg.Auth, cfg.Logger},
 	}
-	// the caller has checked the names; an invalid one allows nothing
+	// The caller has validated the names with CheckHostNames. An invalid name would allow no
+	// origin.
 	s.origins, _ = newOriginRule(cfg.AllowedHosts)
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.metrics = newMetrics(cfg, s.limiter)
@@ -91,5 +92,5 @@ func New(cfg Config) *Server {
 // SetMaxRequests changes Config.MaxRequests.
 func (s *Server) SetMaxRequests(n int64) { s.limiter.SetLimit(n) }
 
-// EndStreams ends all watches and other replies that would go on for ever, and all later ones.
+// EndStreams ends all watches and other endless replies, including any that start later.
 func (s *Server) EndStreams() { s.stop() }

@@ -12,11 +12,11 @@ import (
 	"github.com/kvorum/kvorum/internal/httpio"
 )
 
-// headerConsole is on the requests of the console's scripts. A page of another origin cannot send
-// it, because no reply allows that (CORS).
+// headerConsole marks the requests of the console's scripts. A page of another origin cannot send
+// this header, because no CORS reply allows it.
 const headerConsole = "Kvorum-Console"
 
-// signInState tells the console who uses it.
+// signInState tells the console who is signed in.
 type signInState struct {
 	HasTokens   bool             `json:"has_tokens"` // false: everybody may do everything
 	Name        string           `json:"name"`       // of the token; "" without one
@@ -56,13 +56,15 @@ func setCookie(w http.ResponseWriter, req *http.Request, value string, maxAge in
 	})
 }
 
-// cookieName differs between the ports of a host. Browsers share cookies among them, so a sign-in
-// at one cluster would otherwise replace that at another.
+// cookieName returns a name that depends on the host and port. Browsers share cookies among all
+// ports of a host, so with a fixed name, signing in to one cluster would sign the user out of
+// another.
 func cookieName(req *http.Request) string {
 	return fmt.Sprintf("kvorum-%08x", crc32.ChecksumIEEE([]byte(req.Host)))
 }
 
-// cookieOf returns the console's cookie; "" if there is none, or if it does not count here.
+// cookieOf returns the console's cookie, or "" if there is none or it is not accepted for this
+// request.
 func cookieOf(req *http.Request) string {
 	if len(req.Header["Cookie"]) == 0 || !acceptsCookie(req) {
 		return ""
@@ -79,7 +81,7 @@ func acceptsCookie(req *http.Request) bool {
 	if reads(req) {
 		return true
 	}
-	// A stolen cookie must not get a newer cookie, or a token.
+	// A stolen cookie must not be usable to obtain a fresh cookie or a token.
 	givesCredentials := req.URL.Path == pathSignIn || strings.HasPrefix(req.URL.Path, pathTokens)
 	return !givesCredentials && len(req.Header[headerConsole]) > 0
 }

@@ -17,7 +17,7 @@ func serveOpenAPI(w http.ResponseWriter, _ *http.Request) error {
 	w.Header()[wire.HeaderOutcome] = []string{string(wire.Applied)}
 	// an error means that the client has disconnected
 	_ = httpio.SendBody(w, -1, func(out io.Writer) error {
-		// in pieces: strings.Reader alone would copy all of it
+		// Hide the reader's WriteTo method, which would copy the whole document at once.
 		_, err := io.Copy(out, struct{ io.Reader }{strings.NewReader(wire.OpenAPI())})
 		return err
 	})

@@ -33,7 +33,7 @@ func (h tokenHandlers) create(w http.ResponseWriter, req *http.Request) error {
 	if err := h.bodies.read(w, req, &body); err != nil {
 		return err
 	}
-	if err := auth.ValidateToken(body); err != nil { // before the name goes to the log
+	if err := auth.ValidateToken(body); err != nil { // validate first, so that an invalid name never reaches the log
 		return err
 	}
 	noteChange(req, body.Name)

@@ -17,7 +17,7 @@ import (
 func readTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (kv.Transaction, error) {
 	var t kv.Transaction
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
-		return t, wire.Invalid("a transaction takes no If-Match and no If-None-Match: its body has compare")
+		return t, wire.Invalid("a transaction takes no If-Match and no If-None-Match: put conditions into compare in its body")
 	}
 	var err error
 	if t.IdempotencyKey, err = idempotencyKeyOf(r.Header); err != nil {
@@ -30,7 +30,7 @@ func readTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, hel
 	if err != nil {
 		return t, err
 	}
-	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil { // for its copies on the way
+	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil { // for the copies that are made while the transaction is processed
 		return t, err
 	}
 	sum := sha256.Sum256(body)

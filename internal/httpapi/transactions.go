@@ -35,7 +35,7 @@ func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) 
 		return err
 	}
 	body, size := transactionBody(&request, reply)
-	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() { // else the client must get it
+	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() { // a transaction that may have written must report its result, even over budget
 		return err
 	}
 	return httpio.WriteJSON(w, body)
@@ -55,7 +55,8 @@ func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body w
 	return body, size
 }
 
-// deletePrefix also says how many keys were removed if it could not remove all.
+// deletePrefix deletes all keys with a prefix. If it fails after deleting some keys, the reply
+// holds both their number and the error.
 func (h transactionHandlers) deletePrefix(w http.ResponseWriter, req *http.Request) error {
 	values, err := httpio.ParseQuery(req.URL.RawQuery, "a delete of many keys", "prefix")
 	if err != nil {
@@ -94,7 +95,7 @@ func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Requ
 	if err != nil {
 		return err
 	}
-	if found == nil { // an answer: it is not counted as an error
+	if found == nil { // "not found" is a valid answer, so it is not counted as an error
 		wire.NewProblem(wire.CodeNoSuchOperation, "the request may still be on its way, or be forgotten: this does not mean that it was not applied; read the key, or repeat the request under the same Idempotency-Key").Write(w)
 		return nil
 	}
@@ -102,7 +103,8 @@ func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Requ
 	return httpio.WriteJSON(w, operationBody(q.IdempotencyKey, found))
 }
 
-// slotOf reads the parameter slot; nil means all.
+// slotOf parses the query parameter slot. It returns nil if the parameter is absent, which means
+// all slots.
 func slotOf(req *http.Request) (*store.Slot, error) {
 	values, err := httpio.ParseQuery(req.URL.RawQuery, "the look-up of an operation", "slot")
 	if err != nil || !values.Has("slot") {

@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// watchBytes is what a watch takes besides its connection, in bytes.
+// watchBytes is the memory that a watch needs in addition to its connection.
 const watchBytes = 16 << 10
 
 type watchHandler struct {
@@ -26,7 +26,8 @@ type watchHandler struct {
 	stopping context.Context
 }
 
-// serve sends the present rows as server-sent events. rest sends the changes.
+// serve starts a watch and sends the current rows as server-sent events. The returned function rest
+// then sends the changes.
 func (h watchHandler) serve(w http.ResponseWriter, req *http.Request) (rest func(), err error) {
 	held := h.budget.Holder()
 	ctx, cancel := context.WithCancelCause(req.Context())
@@ -64,7 +65,7 @@ func (h watchHandler) begin(ctx context.Context, req *http.Request, held *budget
 	if err != nil {
 		return nil, err
 	}
-	if err := h.auth.CheckRead(ctx, query.Keys().Start); err != nil { // before it takes memory
+	if err := h.auth.CheckRead(ctx, query.Keys().Start); err != nil { // check before taking memory from the budget
 		return nil, err
 	}
 	if err := httpio.TakeMemory(held, watchBytes+httpio.StreamBytes); err != nil {
@@ -77,7 +78,7 @@ func (h watchHandler) begin(ctx context.Context, req *http.Request, held *budget
 }
 
 func errStopping() error {
-	return wire.Errorf(wire.CodeDraining, "this node is shutting down: go on at another one, after the last id")
+	return wire.Errorf(wire.CodeDraining, "this node is shutting down: continue at another node, from the last event id")
 }
 
 func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
@@ -98,14 +99,15 @@ func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
 	case max(len(query.Key), len(query.Prefix)) > wire.MaxKeyBytes:
 		return query, wire.Errorf(wire.CodeKeyTooLong, "keys have at most %d bytes", wire.MaxKeyBytes)
 	case from != "" && from != "state" && from != "now":
-		return query, wire.Invalid("from %s is unknown: use state (the default: first what is there), or now", kv.Quote(from))
+		return query, wire.Invalid("from %s is unknown: use state (the default, which first sends the current values), or now", kv.Quote(from))
 	case values.Has("previous") && !query.Previous:
 		return query, wire.Invalid("previous %s is unknown: use true, or leave it out", kv.Quote(values.Get("previous")))
 	}
 	return query, nil
 }
 
-// sendRowEvents sends rows as events without an id, as nobody can resume in the middle.
+// sendRowEvents sends the initial rows as events. They have no id, because a watch cannot be
+// resumed in the middle of its initial rows.
 func sendRowEvents(out *eventStream, rows kv.Rows) error {
 	for {
 		row, more, err := rows.Next()

@@ -1,3 +1,4 @@
 // Package httpio has the low-level helpers that the public API and the peer API share. They read
-// bodies within a memory budget, write replies with deadlines, and limit and name requests.
+// bodies within a memory budget, write replies with deadlines, limit the number of requests, and
+// assign request ids.
 package httpio

@@ -53,8 +53,8 @@ func ReplyJSON(w http.ResponseWriter, out any, err error) error {
 	return WriteJSON(w, out)
 }
 
-// Fail replies with the problem body of an error. If the error names the leader, a header tells the
-// other node.
+// Fail replies with the problem body of an error. If the error names the shard's leader, that name
+// is sent in a header, so that the calling node can retry there.
 func Fail(w http.ResponseWriter, err error) {
 	failure := wire.AsError(err)
 	h := w.Header()

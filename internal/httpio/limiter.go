@@ -15,7 +15,7 @@ type Limiter struct {
 	requests    atomic.Int64
 	refusals    struct {
 		sync.Mutex
-		since time.Time // of the second that count is for
+		since time.Time // start of the one-second window that count covers
 		count int
 	}
 }
@@ -42,8 +42,9 @@ func (l *Limiter) Enter() error {
 	return nil
 }
 
-// A refusal takes almost as much CPU time as a put. So the clients that are refused within
-// one second are told to come back in groups, one second after the other.
+// A refusal costs almost as much CPU time as a put. To spread out the retries, the clients that are
+// refused within one second are divided into groups, and each group is told to wait one second
+// longer than the previous group.
 const (
 	refusalsPerGroup  = 100
 	longestRetryAfter = 8 // seconds

@@ -9,8 +9,9 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// ParseQuery parses a query string. Parameters that are not in known, or given twice, are errors,
-// in which what names the request.
+// ParseQuery parses a query string. It returns an error for a parameter that is not in known or is
+// given more than once. The argument what describes the request in error messages, for example "a
+// listing".
 func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 	if raw == "" {
 		return nil, nil
@@ -32,7 +33,7 @@ func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 	return values, nil
 }
 
-// ParseBool reads a parameter that is true or false. One that is not given is false.
+// ParseBool reads a parameter that must be "true" or "false". An absent parameter is false.
 func ParseBool(values url.Values, name string) (bool, error) {
 	given := values.Get(name)
 	if values.Has(name) && given != "true" && given != "false" {

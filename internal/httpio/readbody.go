@@ -10,15 +10,16 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// firstPiece is how much memory a body gets before any of it has arrived, in bytes. Most values
-// fit.
+// firstPiece is the size in bytes of the first buffer for a body, which is allocated before any
+// data has arrived. Most values fit into it.
 const firstPiece = 4 << 10
 
-// ErrTooLong is a body that is longer than allowed.
+// ErrTooLong is returned for a body that is longer than allowed.
 var ErrTooLong = errors.New("the body is too long")
 
-// ReadValue reads a value of at most limit bytes; a longer one gives CodeValueTooLarge. Its memory
-// is taken from held as the bytes arrive, so that a length that is only announced costs nothing.
+// ReadValue reads a value of at most limit bytes, and fails with CodeValueTooLarge if it is longer.
+// Memory is charged to held as the bytes arrive, so a client cannot tie up memory merely by
+// announcing a large Content-Length.
 func ReadValue(w http.ResponseWriter, r *http.Request, limit int64, held *budget.Holder) ([]byte, error) {
 	value, err := ReadBody(w, r, limit, held)
 	if errors.Is(err, ErrTooLong) {
@@ -67,7 +68,7 @@ func readGrowing(body io.Reader, size int64, held *budget.Holder) ([]byte, error
 		n, err := body.Read(value[len(value):cap(value)])
 		value = value[:len(value)+n]
 		if size >= 0 && int64(len(value)) == size {
-			continue // an error behind the last byte is the next reader's business
+			continue // the body is complete, so ignore any error that came with its last byte
 		}
 		if errors.Is(err, io.EOF) && size < 0 {
 			return value, nil
@@ -86,8 +87,8 @@ func nextSize(present, size int64) int64 {
 	return next
 }
 
-// TakeMemory takes n more bytes from the budget. If that fails the error is CodeOverloaded, or
-// CodeValueTooLarge if they would not fit into an empty budget either.
+// TakeMemory takes n more bytes from the budget. It fails with CodeOverloaded if they are not
+// available now, or with CodeValueTooLarge if the request would not fit even into an unused budget.
 func TakeMemory(held *budget.Holder, n int64) error {
 	if held.Take(n) {
 		return nil
@@ -95,5 +96,5 @@ func TakeMemory(held *budget.Holder, n int64) error {
 	if most := held.Budget().Largest(); held.Held()+n > most {
 		return wire.Errorf(wire.CodeValueTooLarge, "this node has memory for requests of about %d bytes: send less at once, or raise --max-request-bytes", most)
 	}
-	return wire.Errorf(wire.CodeOverloaded, "this node holds as much for its clients as it has memory for: try again later")
+	return wire.Errorf(wire.CodeOverloaded, "this node's memory for client requests is used up: try again later")
 }

@@ -12,14 +12,14 @@ import (
 
 const maxRequestIDBytes = 128
 
-// RequestIDs gives requests their ids: the client's own, or else one that is unique among all nodes
-// and restarts.
+// RequestIDs assigns an id to each request. It uses the client's own id if there is one, and
+// otherwise generates an id that is unique across nodes and restarts.
 type RequestIDs struct {
 	prefix string
 	last   atomic.Uint64
 }
 
-// NewRequestIDs draws a random prefix for this process.
+// NewRequestIDs returns a RequestIDs with a random prefix for its ids.
 func NewRequestIDs() *RequestIDs {
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails: it ends the process if there is no randomness

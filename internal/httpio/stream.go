@@ -17,12 +17,13 @@ const ContentTypeNDJSON = "application/x-ndjson" + wire.CharsetUTF8
 
 const (
 	streamBuffer = 64 << 10 // bytes collected before they are sent
-	// for one buffer: a reader that takes nothing for so long is given up. TCP repeats a lost
-	// packet several times in it
+	// streamWriteTimeout is the time limit for sending one buffer. A client that reads nothing for
+	// this long is disconnected. The limit leaves TCP time to retransmit a lost packet several
+	// times.
 	streamWriteTimeout = 30 * time.Second
 )
 
-// StreamBytes is what a Stream and the rows on their way through it take, in bytes.
+// StreamBytes is the memory that a Stream needs, including the rows that are passing through it.
 const StreamBytes = streamBuffer + 32<<10
 
 // Stream writes NDJSON with bounded memory. Its first line begins the reply, with status 200.
@@ -36,10 +37,10 @@ type Stream struct {
 // NewStream prepares the headers; nothing is sent yet.
 func NewStream(w http.ResponseWriter) *Stream { return newStream(w, NewBuffer(w, streamBuffer)) }
 
-// StreamPool uses the buffers of streams again. The zero value is ready to use.
+// StreamPool reuses the buffers of streams. The zero value is ready to use.
 type StreamPool struct{ writers sync.Pool }
 
-// Get is NewStream.
+// Get is like NewStream, but takes the buffer from the pool if possible.
 func (p *StreamPool) Get(w http.ResponseWriter) *Stream {
 	writer, found := p.writers.Get().(*bufio.Writer)
 	if !found {
@@ -50,7 +51,8 @@ func (p *StreamPool) Get(w http.ResponseWriter) *Stream {
 	return newStream(w, Buffer{writer, sink})
 }
 
-// Put drops what was not sent. The stream must not be used afterwards.
+// Put returns the stream's buffer to the pool, discarding any unsent data. The stream must not be
+// used afterwards.
 func (p *StreamPool) Put(s *Stream) {
 	s.Reset(nil)
 	p.writers.Put(s.Writer)
@@ -65,8 +67,8 @@ func newStream(w http.ResponseWriter, buffer Buffer) *Stream {
 	return s
 }
 
-// AsDocument makes Rows and End write one JSON object: the rows as "items", and the fields of the
-// last line. Call it before them.
+// AsDocument makes Rows and End write a single JSON object instead of NDJSON. The object has the
+// rows in "items", followed by the fields of wire.End. It must be called before Rows and End.
 func (s *Stream) AsDocument() {
 	s.sink.w.Header().Set("Content-Type", "application/json"+wire.CharsetUTF8)
 	s.isDocument = true

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// BufferedBytes is the size up to which a body needs no write deadline. It fits into net/http's
-// buffer together with the usual headers, so that the handler has returned before it is sent.
+// BufferedBytes is the size up to which a body needs no write deadline. Such a body fits into
+// net/http's buffer together with the usual headers, so the handler never blocks on it.
 const BufferedBytes = 2 << 10
 
 // WriteBody sends body as SendBody does.
@@ -36,8 +36,8 @@ func SendBody(w http.ResponseWriter, size int64, send func(io.Writer) error) err
 	return out.finish()
 }
 
-// deadlineWriter sets a new deadline for each piece of at most streamBuffer bytes. So a reply may
-// take long, as long as the client continues to read.
+// deadlineWriter sets a new write deadline for each piece of at most streamBuffer bytes. A reply
+// can therefore take any amount of time, as long as the client keeps reading.
 type deadlineWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// bodyBytesPerSecond is what a client must send of a body on average after BodyTimeout.
+	// bodyBytesPerSecond is the average rate at which a client must send a body once BodyTimeout
+	// has passed.
 	bodyBytesPerSecond = 1 << 10
-	// writeTimeout ends a connection whose client reads nothing. Handlers that send much set
-	// shorter times.
+	// writeTimeout closes a connection whose client reads nothing for this long. Handlers that send
+	// large replies set shorter deadlines.
 	writeTimeout = time.Minute
 )
 
@@ -25,58 +26,59 @@ const tlsHandshake = 0x16
 
 // Special values of waitsSince.
 const (
-	busy    = 0  // a request is under way
-	evicted = -1 // the connection was closed while it waited: for another one, or by Shutdown
+	busy    = 0  // a request is in progress
+	evicted = -1 // closed while waiting, to make space for another connection or by Shutdown
 )
 
-// started is what the times in atomic fields count from. Its monotonic part keeps them right when
-// the clock is set.
+// started is the origin of the timestamps in atomic fields. Its monotonic reading keeps them
+// correct when the wall clock is changed.
 var started = time.Now()
 
-// now is the time since started, in ns, and above zero.
+// now returns the nanoseconds since started. The result is always positive, so it never equals busy
+// or evicted.
 func now() int64 { return max(1, int64(time.Since(started))) }
 
 var errEvicted = errors.New("the connection was idle and made space for another")
 
-// conn is the connection that net/http reads and writes. Its fields that are not atomic belong to
-// the goroutine that serves it. While a request is carried out they belong to the one with which
-// net/http waits for the client to disconnect.
+// conn is the connection that net/http reads and writes. Its non-atomic fields belong to the
+// goroutine that serves the connection. While a handler runs, they belong to the background
+// goroutine in which net/http watches for the client to disconnect.
 //
 // A connection is in one of these states:
 //
-//	waiting   for a request: expecting is true, waitsSince is when it began to wait
-//	head      a part of the request's head has come: waitsSince is when its first piece came
-//	body      the handler runs, and may read the body: expecting is false, waitsSince is busy
-//	replying  the request was read to its end: wholeRequest is true. Replies may begin earlier
-//	evicted   waitsSince is evicted: the connection is closed, and takes no request any more
+//	waiting   for a request: expecting is true, and waitsSince is when the wait began
+//	head      part of the request's head has arrived: waitsSince is when its first piece arrived
+//	body      the handler runs and may read the body: expecting is false, waitsSince is busy
+//	replying  the whole request has been read: wholeRequest is true (a reply may begin earlier)
+//	evicted   waitsSince is evicted: the connection is closed and takes no more requests
 //
-// After the reply it is waiting again, or is closed. While drain discards what the client still
-// sends, waitsSince is a point in time again, so that the connection may be evicted.
+// After the reply, the connection is either waiting again or closed. While drain discards what the
+// client still sends, waitsSince is a timestamp again, so that the connection can be evicted.
 //
-// Points in time are in ns since started, as the function now returns them; they are above zero.
+// All timestamps are values of the function now.
 type conn struct {
 	net.Conn
 	server *Server
-	place  place // see ConnectionLimiter
+	place  place // its connection slot in the ConnectionLimiter
 
-	waitsSince atomic.Int64 // a point in time, see the states; or busy or evicted
+	waitsSince atomic.Int64 // a timestamp (see the states above), or busy, or evicted
 	maySend    atomic.Bool  // the client has a reply, and may still be sending
 	closed     atomic.Bool
 
-	expecting bool // a request, or the rest of its head
+	expecting bool // waiting for a request, or for the rest of its head
 	head      head
-	refused   error // why nothing more is read
+	refused   error // if set, Read and Write fail with this error
 
-	readDeadline atomic.Int64 // the point in time that net/http set; 0: none
+	readDeadline atomic.Int64 // timestamp of the read deadline that net/http set; 0 if none
 	wholeRequest atomic.Bool  // net/http has read the request to its end
-	bodyBytes    atomic.Int64 // of this request, as far as they did not come with its head
-	bodySince    atomic.Int64 // the point in time when the first of them was waited for; 0: not yet
-	writesSince  atomic.Int64 // the point in time when the present Write began; 0: none is under way
+	bodyBytes    atomic.Int64 // body bytes of this request, except those that arrived together with its head
+	bodySince    atomic.Int64 // timestamp of the first read of the body; 0 before that
+	writesSince  atomic.Int64 // timestamp of the start of the current Write; 0 if there is none
 	late         atomic.Bool  // the body did not come in time
-	givenUp      atomic.Bool  // the client was too slow when others needed the place
+	givenUp      atomic.Bool  // the client was too slow, and its connection slot went to another connection
 
-	ownWriteDeadline atomic.Bool // a handler has set one
-	writeUntil       time.Time   // the deadline that is set when no handler has set one
+	ownWriteDeadline atomic.Bool // a handler has set a write deadline
+	writeUntil       time.Time   // the default write deadline, used while no handler has set one
 }
 
 // enter is called by net/http when a request begins and ends.
@@ -90,7 +92,7 @@ func (c *conn) enter(state http.ConnState) {
 		c.bodyBytes.Store(0)
 		c.bodySince.Store(0)
 	case http.StateIdle:
-		if c.givenUp.Load() { // too late: another has the place
+		if c.givenUp.Load() { // the request has finished, but its connection slot is already taken
 			_ = c.Conn.Close()
 		}
 		c.place.forgetHead()
@@ -141,7 +143,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	if c.expecting {
 		if failed := c.readHead(p[:n]); failed != nil {
-			// net/http replies nothing to it
+			// net/http sends no reply of its own after this kind of read error.
 			c.refused = &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: failed}
 			return 0, c.refused
 		}
@@ -152,12 +154,12 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// awaitDisconnect waits, while a request is carried out, for more data or for the client to
-// disconnect. A client that has closed only its sending half still wants the reply: net/http would
-// take this for a disconnected client, and cancel the request.
+// awaitDisconnect waits, while a handler runs, until more data arrives or the client disconnects.
+// It hides an EOF from net/http, which would treat it as a disconnect and cancel the request,
+// because a client that has closed only its sending half still wants the reply.
 func (c *conn) awaitDisconnect(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 { // before the next request
+	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 { // skip empty lines before the next request
 		n, err = c.Conn.Read(p)
 	}
 	if err == io.EOF {
@@ -209,8 +211,9 @@ func (c *conn) moreTime() bool {
 	return !c.late.Load() && c.Conn.SetReadDeadline(moved) == nil
 }
 
-// SetReadDeadline implements net.Conn. net/http removes the deadline after the last byte of a
-// request, and then waits for the client to disconnect.
+// SetReadDeadline implements net.Conn. net/http clears the deadline after the last byte of a
+// request, before it watches for a disconnect. A zero t therefore tells conn that the whole request
+// has been read.
 func (c *conn) SetReadDeadline(t time.Time) error {
 	if t.IsZero() {
 		c.readDeadline.Store(0)
@@ -224,7 +227,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 		}
 	}
 	err := c.Conn.SetReadDeadline(t)
-	if c.givenUp.Load() && !t.IsZero() { // perhaps just now: see giveUp
+	if c.givenUp.Load() && !t.IsZero() { // giveUp may have just expired the deadline, and the call above must not undo that
 		return c.Conn.SetReadDeadline(time.Unix(1, 0))
 	}
 	return err

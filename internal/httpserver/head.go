@@ -7,31 +7,35 @@ import "bytes"
 const maxHeaderLines = 101
 
 const (
-	// freeHeadBytes of a head are in the buffers whose cost is that of the connection.
+	// freeHeadBytes is how much of a head fits into the buffers that ConnectionMemory already
+	// accounts for.
 	freeHeadBytes = 4 << 10
-	// What net/http makes of a head: copies of each byte, three of those of the path, and for each
-	// line an entry in a map.
+	// The memory that net/http allocates to parse a head. It copies every byte, the bytes of the
+	// path three times, and adds a map entry for each line.
 	memoryPerHeadByte = 3
 	memoryPerHeadLine = 150
-	// readAhead bytes at most are in net/http's buffer. Lines of a head that came with the request
-	// before it are not counted; so many bytes of the shortest lines cost readAheadMemory.
+	// readAhead is the most that net/http's read buffer holds. The part of a head that was read
+	// ahead together with the previous request bypasses the counting here. readAheadMemory is the
+	// worst-case cost of that part, when it consists of the shortest possible lines.
 	readAhead       = 4 << 10
 	readAheadMemory = readAhead/3*memoryPerHeadLine + readAhead*memoryPerHeadByte
 )
 
-// head counts what has arrived of a request's head.
+// head tracks how much of a request's head, which is its request line and headers, has arrived.
 type head struct {
 	lines  int
 	bytes  int
-	whole  bool // the empty line was seen
+	whole  bool // the empty line that ends the head has arrived
 	atEnd  bool // nothing has arrived after that line
-	column int  // bytes of the present line so far, carriage returns left out
-	// that net/http has set: one to wait for a request, the second when it has some of it
+	column int  // bytes of the current line so far
+	// deadlines counts the read deadlines that net/http has set for this request. It sets the first
+	// when it starts to wait, and the second when it has the first bytes.
 	deadlines int
-	carried   bool // the head began in what was read with the request before it
+	carried   bool // the head began in data that was read together with the previous request
 }
 
-// deadline is called each time that net/http sets one while it waits for a request.
+// deadline is called whenever net/http sets a read deadline while waiting for a request. If it sets
+// the second deadline before conn has seen any byte, the head must have begun in net/http's buffer.
 func (h *head) deadline() {
 	h.deadlines++
 	if h.deadlines == 2 && h.bytes == 0 {
@@ -39,14 +43,14 @@ func (h *head) deadline() {
 	}
 }
 
-// withoutEmptyLines removes the empty lines before a request, which some clients send after the
-// request before (RFC 9112, 2.2). net/http skips them only after a POST.
+// withoutEmptyLines removes the empty lines in front of a request, which some clients send after
+// the previous request (RFC 9112, 2.2). net/http skips them only after a POST.
 func withoutEmptyLines(piece []byte) []byte { return bytes.TrimLeft(piece, "\r\n") }
 
 // add counts another piece, up to the empty line that ends the head.
 func (h *head) add(piece []byte) {
-	// When net/http reads on after an empty line, that line stood before the request: it has
-	// skipped it.
+	// If net/http keeps reading after an empty line, that line preceded the request and was
+	// skipped, so it did not end the head.
 	h.whole, h.atEnd = false, false
 	h.bytes += len(piece)
 	for len(piece) > 0 && h.lines <= maxHeaderLines {

@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// Before a server closes idle connections, it waits until no request has come for quietTime, and
-// for lastRequestsTime at most.
+// Before a stopping server closes idle connections, it waits until no request has arrived for
+// quietTime, but no longer than lastRequestsTime.
 const (
 	quietTime        = 50 * time.Millisecond
 	lastRequestsTime = time.Second
 )
 
-// lastRequests ends the connections that are in use with a reply. If the server closed one between
-// two requests, the next one might be on its way, and its client could not know whether it was
-// executed.
+// lastRequests lets a stopping server close each active connection with a final reply that has
+// "Connection: close". If the server closed a connection between two requests, the next request
+// might already be on its way, and the client could not know whether it was executed.
 type lastRequests struct {
 	begun   atomic.Bool
-	arrived atomic.Bool // a request has come or ended since the last look
+	arrived atomic.Bool // a request has started or finished since serve last checked
 
 	mu struct {
 		sync.Mutex
@@ -43,7 +43,7 @@ func (l *lastRequests) handler(next http.Handler) http.Handler {
 			w.Header()["Connection"] = []string{"close"}
 		}
 		next.ServeHTTP(w, r)
-		if l.begun.Load() { // it may have come earlier: then its connection stays open for one more
+		if l.begun.Load() { // a request that began earlier leaves its connection open, so expect one more
 			l.arrived.Store(true)
 		}
 	})
@@ -54,7 +54,7 @@ func (l *lastRequests) serve(ctx context.Context) {
 	l.mu.Lock()
 	l.begun.Store(true)
 	for _, listener := range l.mu.listeners {
-		_ = listener.Close() // an error: it is closed already
+		_ = listener.Close() // fails only if the listener is already closed
 	}
 	l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, lastRequestsTime)

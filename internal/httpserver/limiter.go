@@ -18,9 +18,9 @@ import (
 // its goroutine, and other memory of net/http. TestMemoryOfConnection measures it.
 const ConnectionMemory = 20 << 10
 
-// ConnectionLimiter bounds the connections of clients to all servers of a process, so that the
-// cluster keeps enough files and memory. When all places are taken, idle connections are closed to
-// make space for new ones.
+// ConnectionLimiter limits the client connections to all servers of a process, so that enough files
+// and memory remain for the cluster's own work. Each connection occupies a connection slot. When
+// all slots are taken, idle connections are closed to make space for new ones.
 type ConnectionLimiter struct {
 	limit  int
 	budget *budget.Budget
@@ -29,11 +29,12 @@ type ConnectionLimiter struct {
 	mu struct {
 		sync.Mutex
 		open    []*conn
-		short   []*conn // those of open that have a place for one short request, the oldest first
+		short   []*conn // the open connections that may send only one short request, oldest first
 		clients map[netip.Prefix]*client
-		ending  int // connections that have lost their place to others and end at this moment
+		ending  int // slow connections that have lost their slot but are not closed yet
 		counts  Counts
-		// when nobody was found who could make space; true: for a client with few connections
+		// searched holds the time when a search for a connection to evict last failed. The key says
+		// whether the search was for a client with few connections.
 		searched map[bool]time.Time
 		told     time.Time // when the log last said that there is no space
 	}
@@ -42,40 +43,43 @@ type ConnectionLimiter struct {
 // Counts are numbers of connections since the start.
 type Counts struct {
 	Open int // at the moment
-	// ended to make space: they waited for a request, or their request for a slow client
+	// Evicted counts the connections that were closed to make space, because they were idle or
+	// their client was slow.
 	Evicted uint64
-	Refused uint64 // found no place
+	Refused uint64 // connections that found no slot
 }
 
-// client is everybody behind one address, or behind one IPv6 network of 64 bits, since one computer
-// can use all addresses of such a network.
+// client stands for all connections from one IPv4 address or one IPv6 /64 network. A whole /64
+// counts as one client because a single computer can use all its addresses.
 type client struct {
 	connections int
 }
 
-// place is what ConnectionLimiter knows of a connection. The zero value belongs to no limiter and
-// has no bounds.
+// place is a connection slot: the state that ConnectionLimiter keeps for one connection. The zero
+// value belongs to no limiter and imposes no limits.
 type place struct {
 	in     *ConnectionLimiter
 	client *client
 	from   netip.Prefix
 	index  int // in ConnectionLimiter.mu.open
 	memory *budget.Holder
-	head   int64 // bytes of memory that are for the head of a request
+	head   int64 // the part of memory, in bytes, that is held for the current request's head
 	left   bool
-	slow   bool // it was taken away because the client was slow
-	short  bool // it is for one short request; it does not change after enter
+	slow   bool // the slot was taken away because the client was slow
+	short  bool // the slot allows only one short request; constant after enter
 }
 
-// A client that has few connections finds space when others have taken all but this part of it.
+// Fractions of the connection limit, each given as its divisor.
 const (
-	reservedShare = 4  // a quarter
-	fewShare      = 64 // at most 1/64 of all are few
+	reservedShare = 4  // a quarter of the slots is reserved for clients with few connections
+	fewShare      = 64 // a client with less than 1/64 of the slots has few connections
 
-	// so many connections at most are ended at the same moment because their clients are slow
+	// At most 1/8 of the limit may be slow connections that have lost their slot and are still
+	// closing.
 	leavingShare = 8
 
-	// so many are let in when others have taken all memory: health checks must get through
+	// Up to 1/8 of the slots are granted even if the memory budget is used up, so that health
+	// checks get through.
 	freeShare = 8
 )
 
@@ -93,7 +97,7 @@ func NewConnectionLimiter(connections int, memory *budget.Budget, log *slog.Logg
 // Limit is the greatest number of connections.
 func (p *ConnectionLimiter) Limit() int { return p.limit }
 
-// Counts gives the present numbers.
+// Counts returns the current counts.
 func (p *ConnectionLimiter) Counts() Counts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,8 +106,8 @@ func (p *ConnectionLimiter) Counts() Counts {
 	return counts
 }
 
-// enter finds a place for a connection, if necessary that of an idle one. It returns false when
-// there is none.
+// enter assigns a slot to a new connection, evicting another connection if necessary. It reports
+// false if no slot can be found.
 func (p *ConnectionLimiter) enter(c *conn) bool {
 	from := addressOf(c)
 	p.mu.Lock()
@@ -120,7 +124,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 		}
 		if memory == nil {
 			p.mu.counts.Refused++
-			p.logSometimes("all places for connections are taken by requests under way: some clients are refused")
+			p.logSometimes("all connection slots are taken by requests in progress: some clients are refused")
 			return false
 		}
 	}
@@ -129,7 +133,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 	if short {
 		p.mu.short = append(p.mu.short, c)
 	}
-	p.mu.clients[from] = who // evict may have taken it away
+	p.mu.clients[from] = who // evict may have deleted the entry
 	who.connections++
 	return true
 }
@@ -155,13 +159,14 @@ func (p *ConnectionLimiter) makeSpace() {
 	}
 }
 
-// evict closes an idle connection: of the client with the most connections, the one that has been
-// idle longest. If there is none, it ends the request of the slowest client. It returns the memory
-// of that connection for the next one; nil when there is no such connection. Space for a client is
-// made only by itself and by clients with more connections; who nil stands for a client without
-// any.
+// evict frees a slot for the client who. It closes the longest-idle connection of the client with
+// the most connections. If no connection is idle, it ends the request of a slow client instead. It
+// returns the victim's memory for reuse by the new connection, or nil if there is no victim.
+//
+// Only connections of who itself, or of clients with more connections than who, are evicted. A nil
+// who stands for a client without connections.
 func (p *ConnectionLimiter) evict(who *client) *budget.Holder {
-	for range 3 { // a request may come just then
+	for range 3 { // retry, because a request may arrive on the victim just before it is closed
 		victim, since := p.longest(who, (*conn).waitingSince)
 		if victim == nil {
 			return p.evictSlow(who)
@@ -173,15 +178,15 @@ func (p *ConnectionLimiter) evict(who *client) *budget.Holder {
 	return nil
 }
 
-// endIdle closes a connection that has been idle since then; nil if a request has come in the
-// meantime.
+// endIdle closes a connection that has been idle since the given timestamp, and returns its memory.
+// It returns nil if a request has arrived in the meantime.
 func (p *ConnectionLimiter) endIdle(victim *conn, since int64) *budget.Holder {
 	if !victim.waitsSince.CompareAndSwap(since, evicted) {
 		return nil
 	}
-	_ = victim.Conn.Close() // its goroutine ends by that
+	_ = victim.Conn.Close() // this makes its goroutine exit
 	p.mu.counts.Evicted++
-	p.logSometimes("no place is left for connections: idle ones make space for new ones")
+	p.logSometimes("no connection slot is left: idle connections make space for new ones")
 	return victim.place.leave()
 }
 
@@ -195,7 +200,8 @@ func (p *ConnectionLimiter) evictSlow(who *client) *budget.Holder {
 	return p.endSlow(victim)
 }
 
-// endSlow ends a request that waits for its client; nil when too many are ending at the moment.
+// endSlow ends a request that is waiting for its slow client, and returns the connection's memory.
+// It returns nil if too many such connections are still closing.
 func (p *ConnectionLimiter) endSlow(victim *conn) *budget.Holder {
 	if p.mu.ending >= max(1, p.limit/leavingShare) {
 		return nil
@@ -204,18 +210,21 @@ func (p *ConnectionLimiter) endSlow(victim *conn) *budget.Holder {
 	victim.place.slow = true
 	p.mu.ending++
 	p.mu.counts.Evicted++
-	p.logSometimes("no place is left for connections: slow clients make space for new ones")
+	p.logSometimes("no connection slot is left: slow clients make space for new ones")
 	return victim.place.leave()
 }
 
 const (
-	// connections are compared: enough to find one of the longest, and quick among thousands
+	// sampled is how many random connections longest compares. That is enough to find a good
+	// victim, and stays fast with thousands of connections.
 	sampled     = 128
-	searchPause = 10 * time.Millisecond // between searches among all that find none
+	searchPause = 10 * time.Millisecond // minimum time after a failed search before all connections are scanned again
 )
 
-// longest finds a connection that has been in some state for long, of a client that has many. since
-// tells when that state began, 0 for a connection that is not in it. See evict for who.
+// longest picks a connection to evict for the client who (see evict). It prefers the client with
+// the most connections, and then the connection that has been in some state the longest. The
+// function since returns when a connection entered that state, or 0 if it is not in the state.
+// Among many connections, longest first tries a random sample.
 func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found *conn, began int64) {
 	open := p.mu.open
 	consider := func(c *conn) {
@@ -253,7 +262,7 @@ func (p *ConnectionLimiter) endWaiting(s *Server) {
 	defer p.mu.Unlock()
 	for _, c := range p.mu.open {
 		if since := c.waitsSince.Load(); c.server == s && since > 0 && c.waitsSince.CompareAndSwap(since, evicted) {
-			_ = c.Conn.Close() // its goroutine ends by that, and gives the place back
+			_ = c.Conn.Close() // its goroutine then exits and releases the slot
 		}
 	}
 }
@@ -267,7 +276,7 @@ func (p *ConnectionLimiter) logSometimes(message string) {
 	p.log.Warn(message, "connections", len(p.mu.open), "limit", p.limit, "evicted", p.mu.counts.Evicted, "refused", p.mu.counts.Refused)
 }
 
-// leave gives the place back, and returns the connection's memory. The limiter's lock must be held.
+// leave frees the slot, and returns the connection's memory. The limiter's lock must be held.
 func (pl *place) leave() *budget.Holder {
 	pl.left = true
 	open := pl.in.mu.open
@@ -286,7 +295,7 @@ func (pl *place) leave() *budget.Holder {
 	return pl.memory
 }
 
-// release gives the place back unless another connection has got it.
+// release frees the slot and its memory, unless the connection has already been evicted.
 func (pl *place) release() {
 	if pl.in == nil {
 		return
@@ -300,7 +309,8 @@ func (pl *place) release() {
 	}
 }
 
-// holdHead takes the memory for a request's head from the budget; false when it does not fit.
+// holdHead takes the memory for a request's head from the budget. It reports false if the budget
+// has no room.
 func (pl *place) holdHead(h *head) bool {
 	need := h.memory()
 	if need <= pl.head || pl.in == nil {
@@ -339,6 +349,6 @@ func addressOf(c net.Conn) netip.Prefix {
 	if address.Is6() {
 		bits = 64
 	}
-	prefix, _ := address.Prefix(bits) // the zero Prefix for what is no address
+	prefix, _ := address.Prefix(bits) // an invalid address gives the zero Prefix
 	return prefix
 }

@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// A client that is refused early may still be sending. Who closes then makes the client's kernel
-// throw the reply away (RFC 9112, section 9.6). So the rest is read and dropped, within these
-// bounds.
+// A client whose request is refused early may still be sending. Closing the connection at that
+// point would reset it, and the client's kernel would discard the reply (RFC 9112, section 9.6). So
+// the server lingers: it reads and discards the rest of the request, within these limits.
 const (
-	// and one second more for each bodyBytesPerSecond that have come
+	// lingerSilence is the base time for lingering. It grows by one second for every
+	// bodyBytesPerSecond bytes that arrive.
 	lingerSilence = 2 * time.Second
-	// instead, for clients that have used up the time for their body
+	// lingerLate replaces lingerSilence for a client that has already used up the time for its
+	// body.
 	lingerLate   = lingerSilence / 4
 	lingerTime   = 2 * time.Minute
 	lingerBytes  = 1 << 30
@@ -24,11 +26,12 @@ type lingeringConns struct {
 	mu      struct {
 		sync.Mutex
 		open map[*conn]struct{}
-		end  time.Time // for all of them, once the server stops
+		end  time.Time // deadline for all connections; set when the server stops
 	}
 }
 
-// add counts a connection; false when the server has ended.
+// add registers a lingering connection. It reports false if the deadline of a stopping server has
+// passed.
 func (l *lingeringConns) add(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,7 +59,8 @@ func (l *lingeringConns) remove(c *conn) {
 	l.running.Done()
 }
 
-// extend gives a connection until t for its next bytes, or until the server ends.
+// extend sets the connection's read deadline to t, or to the deadline of a stopping server if that
+// is earlier.
 func (l *lingeringConns) extend(c *conn, t time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,7 +70,7 @@ func (l *lingeringConns) extend(c *conn, t time.Time) error {
 	return c.Conn.SetReadDeadline(t)
 }
 
-// stop ends all of them by t.
+// stop makes all lingering connections end no later than t.
 func (l *lingeringConns) stop(t time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +120,7 @@ func (c *conn) CloseWrite() error {
 // closes the connection.
 func (c *conn) drain() {
 	c.maySend.Store(false)
-	c.waitsSince.CompareAndSwap(busy, now()) // may make space for others
+	c.waitsSince.CompareAndSwap(busy, now()) // from now on the connection may be evicted
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() != nil {
 		return
 	}

@@ -67,18 +67,20 @@ func (c *conn) refuse(reason refusal) {
 	_, _ = c.Conn.Write(reason.reply())
 }
 
-// refuseForNow is refuse for a temporary reason. A browser's EventSource gets no reply, because it
-// connects again after a closed connection, but never after an error status.
+// refuseForNow is like refuse, for a temporary reason. A browser's EventSource gets no reply at
+// all, because it reconnects after a closed connection but never after an error status.
 func (c *conn) refuseForNow(reason refusal, head []byte) {
 	if !bytes.HasPrefix(head, []byte("GET ")) || !bytes.Contains(head, []byte(wire.MediaTypeEvents)) {
 		c.refuse(reason)
 	}
 }
 
-// headTimeout is how long a connection without a place may take to show what it asks for.
+// headTimeout is how long the server waits for the first bytes of a connection that got no slot.
+// They show whether the client is an EventSource.
 const headTimeout = time.Second
 
-// refuseWithoutPlace refuses and closes a new connection. It does not wait for the client.
+// refuseWithoutPlace refuses and closes a new connection for which there is no slot. It does not
+// block on the client.
 func (c *conn) refuseWithoutPlace() {
 	linger := &c.server.linger
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// withRequestChecks does what net/http leaves to its handlers: it refuses HTTP/2, and ends the wait
-// for a body that no handler wants.
+// withRequestChecks adds the checks that net/http leaves to handlers. It refuses HTTP/2, and stops
+// waiting for a body that the handler never asked for.
 func withRequestChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if tooLongForPlace(w, r) {
@@ -17,7 +17,7 @@ func withRequestChecks(next http.Handler) http.Handler {
 		}
 		_, expects := r.Header["Expect"]
 		switch {
-		case r.ProtoMajor > 1: // the first words of HTTP/2
+		case r.ProtoMajor > 1: // the connection preface of HTTP/2
 			p := wire.NewProblem(wire.CodeInvalidRequest, "this port speaks HTTP/1.1 only")
 			p.Status = http.StatusHTTPVersionNotSupported
 			p.Write(w)
@@ -27,9 +27,9 @@ func withRequestChecks(next http.Handler) http.Handler {
 			own.Body, own.Trailer = body, nil
 			next.ServeHTTP(w, &own)
 			if expects && !body.begun {
-				// Nobody has asked for the body, so it may never come: net/http need not wait for
-				// it.
-				// fails only on a closed connection
+				// The client waits for "100 Continue", which was never sent, so the body may never
+				// come. Expire the read deadline so that net/http does not wait for it. This fails
+				// only on a closed connection.
 				_ = http.NewResponseController(w).SetReadDeadline(time.Now())
 			}
 		default:
@@ -38,8 +38,8 @@ func withRequestChecks(next http.Handler) http.Handler {
 	})
 }
 
-// watchedBody knows whether it was read. It drops the trailers of a chunked body, which no handler
-// needs, and which net/http would keep until the reply was sent.
+// watchedBody records whether the body was read. It also drops the trailers of a chunked body,
+// which no handler needs and which net/http would keep in memory until the reply has been sent.
 type watchedBody struct {
 	io.ReadCloser
 	request *http.Request

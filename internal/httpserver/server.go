@@ -1,9 +1,9 @@
 // Package httpserver protects net/http's server against slow, faulty and malicious clients. It
-// bounds connections, headers and times. A client that may still be sending can read its reply
-// before the connection is closed.
+// limits the number of connections, the size of headers, and how long a client may take. It also
+// lets a client that is still sending read its reply before the connection is closed.
 //
-// It does so by its own net.Conn (type conn), and by the hook with which net/http tells when a
-// request begins and ends.
+// It works by wrapping each net.Conn (see type conn), and by using the ConnState hook, through
+// which net/http reports when a request begins and ends.
 package httpserver
 
 import (
@@ -17,7 +17,8 @@ import (
 	"time"
 )
 
-// Options of a Server. Handler is needed, and all times must be above zero: Serve refuses others.
+// Options configure a Server. Handler is required, and all timeouts must be positive; otherwise
+// Serve returns an error.
 type Options struct {
 	Handler  http.Handler
 	ErrorLog *log.Logger
@@ -26,8 +27,8 @@ type Options struct {
 	BodyTimeout   time.Duration // for the body, and one second more for each KiB that has come
 	IdleTimeout   time.Duration // between requests
 
-	// bounds connections, header lines and what both hold; nil: no bound, for clients that are
-	// known
+	// Limiter limits the number of connections, the number of header lines, and the memory for
+	// both. If it is nil there are no such limits, which is suitable only for trusted clients.
 	Limiter *ConnectionLimiter
 
 	// Certificate returns the server's certificate for a client; nil: there is no TLS.
@@ -43,7 +44,7 @@ type Server struct {
 	limiter *ConnectionLimiter
 	linger  lingeringConns
 	last    lastRequests
-	cancel  context.CancelFunc // of all requests
+	cancel  context.CancelFunc // cancels the contexts of all requests
 	invalid error              // what is wrong with the Options
 }
 
@@ -61,7 +62,7 @@ func New(o Options) *Server {
 	s.http = http.Server{
 		Handler:                      s.last.handler(withRequestChecks(o.Handler)),
 		Protocols:                    &protocols,
-		DisableGeneralOptionsHandler: true, // OPTIONS * gets a reply like all others
+		DisableGeneralOptionsHandler: true, // let the handler answer "OPTIONS *" too
 		ReadHeaderTimeout:            o.HeaderTimeout,
 		ReadTimeout:                  o.BodyTimeout,
 		IdleTimeout:                  o.IdleTimeout,
@@ -101,7 +102,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.linger.stop(time.Now().Add(time.Second))
 	if s.limiter != nil {
-		// net/http would wait five seconds for those that have not said anything yet
+		// Close connections that have not sent a request yet, for which net/http would wait five
+		// seconds.
 		silent := time.AfterFunc(time.Second, func() { s.limiter.endWaiting(s) })
 		defer silent.Stop()
 	}
@@ -112,8 +114,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// OnShutdown has f called when Shutdown begins to wait for requests under way: it must end those
-// that would go on for ever.
+// OnShutdown registers f to be called when Shutdown starts to wait for the requests in progress. f
+// must end the requests that would otherwise run forever.
 func (s *Server) OnShutdown(f func()) { s.http.RegisterOnShutdown(f) }
 
 // Close closes all connections at once, and cancels their requests.
@@ -125,7 +127,7 @@ func (s *Server) Close() error {
 	return err
 }
 
-// listener accepts connections as long as the limiter has places.
+// listener accepts connections, and refuses those for which the limiter has no slot.
 type listener struct {
 	net.Listener
 	server *Server

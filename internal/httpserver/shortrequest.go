@@ -10,21 +10,23 @@ import (
 )
 
 const (
-	// shortShare is the part of all places (a tenth) that is for clients which find no other place.
-	// They may send one short request at once, as health checks do. So clients that share an
-	// address with one that uses many connections, behind a proxy for example, still get answers.
+	// shortShare reserves a tenth of the connection slots for clients that find no other slot. Such
+	// a connection may send only one short request, such as a health check, and must send it
+	// promptly. This way a client still gets answers if it shares its address with a client that
+	// uses many connections, for example behind a proxy.
 	shortShare = 10
 	// shortBody is the longest body of such a request, in bytes.
 	shortBody = 16 << 10
 )
 
-// enterForShortRequest finds a place for one short request. When all are taken, the oldest
-// connection that still waits for its client makes space. So the more clients come, the sooner a
-// request must be complete. It returns nil when all these requests are being carried out.
+// enterForShortRequest finds a slot for one short request, and returns its memory. If all such
+// slots are taken, it evicts the oldest connection that is still waiting for its client. So the
+// more clients arrive, the less time each has to complete its request. It returns nil if no
+// connection can be evicted.
 func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
 	if len(p.mu.short) < p.limit/shortShare {
 		memory := p.budget.Holder()
-		_ = memory.Take(ConnectionMemory) // health checks must get through also when there is none
+		_ = memory.Take(ConnectionMemory) // ignore failure: health checks must get through even if the budget is used up
 		return memory
 	}
 	for _, c := range p.mu.short {
@@ -40,7 +42,7 @@ func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
 	return nil
 }
 
-// shortRequestKey marks the context of a connection that has a place for one short request only.
+// shortRequestKey marks the context of a connection whose slot allows only one short request.
 type shortRequestKey struct{}
 
 func connContext(ctx context.Context, c net.Conn) context.Context {
@@ -50,8 +52,9 @@ func connContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// tooLongForPlace refuses a long request on a connection that has a place for a short one only. In
-// any case the request is the last on such a connection: net/http closes it after the reply.
+// tooLongForPlace refuses a large request or a watch on a connection whose slot allows only one
+// short request, and reports whether it did. Any request on such a connection is its last, because
+// the reply has "Connection: close".
 func tooLongForPlace(w http.ResponseWriter, r *http.Request) bool {
 	if r.Context().Value(shortRequestKey{}) == nil {
 		return false

@@ -2,15 +2,17 @@ package httpserver
 
 import "time"
 
-// A client is slow if a request has waited for it longer than slowGrace, and it sends less than
-// slowBytesPerSecond. Its request continues until another client needs the place.
+// A client is slow if a write to it has been blocked for longer than slowGrace, or if it sends its
+// body at less than slowBytesPerSecond after slowGrace. Its request continues until another client
+// needs the connection slot.
 const (
 	slowGrace          = 2 * time.Second
 	slowBytesPerSecond = 16 << 10
 )
 
-// slowSince is since when a request waits for a slow client; 0 if it does not. Both this and at are
-// points in time as the function now returns them. It may be called from any goroutine.
+// slowSince returns the timestamp since which the request has been waiting for a slow client, or 0
+// if the client is not slow at the timestamp at. Timestamps are values of the function now. It may
+// be called from any goroutine.
 func (c *conn) slowSince(at int64) int64 {
 	if since := c.writesSince.Load(); since != 0 && at-since > int64(slowGrace) {
 		return since
@@ -31,7 +33,7 @@ func (c *conn) slowSince(at int64) int64 {
 func (c *conn) giveUp() {
 	c.givenUp.Store(true)
 	if c.writesSince.Load() != 0 {
-		_ = c.Conn.Close() // its goroutine ends by that
+		_ = c.Conn.Close() // this makes its goroutine exit
 		return
 	}
 	_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed connection

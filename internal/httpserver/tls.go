@@ -19,8 +19,9 @@ func (s *Server) connectionMemory() int64 {
 	return ConnectionMemory
 }
 
-// tlsConn is a TLS connection. It closes at once: tls.Conn would first send a message, for which it
-// waits up to 5 s; drain has sent it already.
+// tlsConn is a TLS connection whose Close does not block. tls.Conn.Close would first send a
+// close_notify alert, and wait up to 5 s for that write. Where the alert matters, drain has already
+// sent it.
 type tlsConn struct {
 	*tls.Conn
 	bare *boundedConn
@@ -50,12 +51,12 @@ func (c tlsConn) SyscallConn() (syscall.RawConn, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// maxUnread bounds what a client may send without any data for HTTP. crypto/tls holds messages of
-// the handshake in memory, up to 256 KiB of each, also before it knows who sends them. A record of
-// data has at most 16 KiB.
+// maxUnread limits how many bytes a client may send without delivering any application data.
+// crypto/tls would buffer handshake messages of up to 256 KiB each, even from an unauthenticated
+// client. A record of application data has at most 16 KiB, so it always fits.
 const maxUnread = 40 << 10
 
-// boundedConn fails when its reader has read more than left. Only the goroutine that reads uses it.
+// boundedConn fails reads once left bytes have been read. Only the reading goroutine uses left.
 type boundedConn struct {
 	net.Conn
 	left int
@@ -73,18 +74,21 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// speaksPlainHTTP answers a client that does not use TLS. The handshake happens in the first Read.
+// speaksPlainHTTP reports whether a read error shows that the client sent plain HTTP to a TLS port,
+// and if so sends it an explanation. The error comes from Read because the TLS handshake happens in
+// the first Read.
 func (c *conn) speaksPlainHTTP(err error) bool {
 	var wrong tls.RecordHeaderError
 	if !errors.As(err, &wrong) || wrong.Conn == nil || !looksLikeHTTP(wrong.RecordHeader[:]) {
 		return false
 	}
 	_ = wrong.Conn.SetWriteDeadline(time.Now().Add(time.Second)) // fails only on a closed connection
-	_, _ = wrong.Conn.Write(speaksNoTLS.reply())                 // an error: the client has disconnected
+	_, _ = wrong.Conn.Write(speaksNoTLS.reply())                 // an error means that the client has disconnected
 	return true
 }
 
-// looksLikeHTTP reports whether a request may begin so: with a method in capitals.
+// looksLikeHTTP reports whether begin could be the start of an HTTP request, which is a method in
+// capital letters.
 func looksLikeHTTP(begin []byte) bool {
 	return len(begin) > 0 && len(bytes.Trim(begin, "ABCDEFGHIJKLMNOPQRSTUVWXYZ /")) == 0
 }

@@ -11,7 +11,7 @@ import (
 // ReplicaAdmin has the calls that observe and manage a replica. Errors are as for Replica.
 type ReplicaAdmin interface {
 	Status(ctx context.Context) (wire.NodeStatus, error)
-	// WaitLeader waits, at most wait, for a leader of a later term than after.
+	// WaitLeader waits up to wait for a leader whose term is later than after.
 	WaitLeader(ctx context.Context, after uint64, wait time.Duration) (Leadership, error)
 	// CommittedMembers reads the members of the shard linearizably.
 	CommittedMembers(ctx context.Context) (store.Configuration, error)
@@ -19,33 +19,35 @@ type ReplicaAdmin interface {
 	Snapshot(ctx context.Context) (uint64, error)
 	// Sizes returns the bytes in each bucket. It reads all keys.
 	Sizes(ctx context.Context) (Weights, error)
-	// Loads counts the reads and writes that this replica answers in each bucket, for some time.
+	// Loads counts, for the given duration, the reads and writes that this replica answers in each
+	// bucket.
 	Loads(ctx context.Context, during time.Duration) (Weights, error)
-	// PrepareSplit does the slow part of a split of these places in advance. It fails with
-	// wire.CodeNotReady while an earlier call is still at work.
+	// PrepareSplit does the slow part of splitting off the given buckets in advance. It fails with
+	// wire.CodeNotReady while an earlier call is still running.
 	PrepareSplit(ctx context.Context, leaving store.PlaceSet) error
 
-	// For the leader.
+	// The following methods must be called at the shard's leader.
 	Transfer(ctx context.Context, to string) (wire.TransferReply, error)
 	ChangeMember(ctx context.Context, change MemberChange) error
 	ChangeSplit(ctx context.Context, kind store.CommandKind, split store.Split) (store.Split, error)
 
-	// For the replicas of shard 0. Table waits, at most wait, for a newer version than after.
-	// ConfirmedTable reads linearizably.
+	// Table and ConfirmedTable must be called at a replica of shard 0. Table waits up to wait for a
+	// version newer than after. ConfirmedTable reads the table linearizably.
 	Table(ctx context.Context, after uint64, wait time.Duration) (wire.Table, error)
 	ConfirmedTable(ctx context.Context) (wire.Table, error)
 
-	// For the leader of shard 0.
+	// The following methods must be called at the leader of shard 0.
 	Register(ctx context.Context, registration Registration) error
 	ChangeNode(ctx context.Context, change NodeChange) error
 	ChangeToken(ctx context.Context, change TokenChange) error
-	// ChangeSettings returns the settings as they are after the change, or later.
+	// ChangeSettings returns the resulting settings, which may already include later changes.
 	ChangeSettings(ctx context.Context, change wire.SettingsChange) (wire.Settings, error)
 
-	// Summary is a linearizable read: it includes each write that was acknowledged before the call.
+	// Summary describes the shard. It is a linearizable read, so it reflects every write that was
+	// acknowledged before the call.
 	Summary(context.Context) (ShardSummary, error)
-	// HoldWrites makes the leader keep new writes waiting, until ReleaseWrites with the same id or
-	// for a second.
+	// HoldWrites makes the leader delay new writes until ReleaseWrites is called with the same ID,
+	// but for at most one second.
 	HoldWrites(context.Context, Hold) error
 	ReleaseWrites(ctx context.Context, id string) error
 	// PrepareRestore makes the leader propose store.CommandPrepareRestore.
@@ -55,9 +57,9 @@ type ReplicaAdmin interface {
 // Leadership is the shard's leader as this replica knows it, and the term
 // of the last entry that it has applied.
 type Leadership struct {
-	Node   string     `json:"node"` // who says so
+	Node   string     `json:"node"` // the node that reports this
 	Shard  wire.Shard `json:"shard"`
-	Leader string     `json:"leader"` // "": nothing new until the wait was over
+	Leader string     `json:"leader"` // "" if the wait ended without a leader of a later term
 	Term   uint64     `json:"term"`
 }
 
@@ -65,7 +67,8 @@ type Leadership struct {
 type Registration struct {
 	Shard   wire.Shard    `json:"shard"`
 	Members []wire.Member `json:"members"`
-	// ReadReplicas: Members are not the voters but the read replicas. There may be none.
+	// ReadReplicas is true if Members lists the shard's read replicas instead of its voters. The
+	// list may then be empty.
 	ReadReplicas bool `json:"read_replicas,omitempty"`
 }
 
@@ -87,7 +90,8 @@ type TokenChange struct {
 type MemberChange struct {
 	Change MemberAction `json:"change"`
 	ID     string       `json:"id"`
-	// The log index of the configuration that the change was planned for. It fails for any other.
+	// Configuration is the log index of the Raft configuration for which the change was planned.
+	// The change fails if the configuration has changed since.
 	Configuration uint64 `json:"configuration"`
 }
 

@@ -7,8 +7,8 @@ import (
 
 // DumpHeader describes the view from which the rows of a shard dump come.
 type DumpHeader struct {
-	Index           uint64         `json:"index"`  // of the last log entry in it
-	Places          store.PlaceSet `json:"places"` // that the shard owned
+	Index           uint64         `json:"index"`  // index of the last log entry in the view
+	Places          store.PlaceSet `json:"places"` // the buckets that the shard owned in the view
 	Keys            uint64         `json:"keys"`
 	HighestRevision uint64         `json:"highest_revision"`
 	Tokens          []wire.Token   `json:"tokens,omitempty"` // shard 0 only

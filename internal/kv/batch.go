@@ -7,16 +7,18 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// MaxAutoBatch is how many requests of an auto-batch are executed. All their writes start at once,
-// and must leave capacity for others in the leader's queue.
+// MaxAutoBatch is the maximum number of requests that are executed from one auto-batch. It is
+// limited because all writes of an auto-batch start at once, and must leave room for other writes
+// in the leader's queue.
 const MaxAutoBatch = 1024
 
 // BatchItemBytes is about how much memory a request of a batch and its result take, without the key
 // and the value.
 const BatchItemBytes = 512
 
-// MaxBatchBytes bounds the text of a batch, if values have at most maxValue bytes. Keys can be
-// restored only in batches, so the largest value must fit, and JSON may write one byte as six.
+// MaxBatchBytes returns the size limit for the body of a batch, given that values have at most
+// maxValue bytes. The largest value must fit, because a restore can send keys only in batches, and
+// JSON may need six bytes to encode one.
 func MaxBatchBytes(maxValue int64) int64 {
 	return max(wire.MaxBatchBytes, 6*(maxValue+wire.MaxKeyBytes)+4<<10)
 }
@@ -24,23 +26,24 @@ func MaxBatchBytes(maxValue int64) int64 {
 // BatchItem is one operation of a client's batch.
 type BatchItem struct {
 	Request Request
-	// Err, a *wire.Error, may be set by any layer that refuses this operation. It is then the
-	// operation's result, and the others go on.
+	// Err, a *wire.Error, may be set by any layer that refuses this operation. It then becomes the
+	// operation's result, and the other operations are still executed.
 	Err error
 }
 
 // BatchOptions apply to all requests of a batch. Its reads are linearizable.
 type BatchOptions struct {
-	// Auto says that a client library has collected the requests of different callers. They have no
-	// order, and one that would make the others wait gets wire.CodeSendAlone. Otherwise requests
-	// for the same key take effect in their order.
+	// Auto marks an auto-batch, in which a client library has combined the requests of independent
+	// callers. Its requests are unordered, and a request that would delay the others is refused
+	// with wire.CodeSendAlone. In an ordinary batch, requests for the same key take effect in
+	// order.
 	Auto bool
-	// AttemptTimeout is that of Request, for the reads of an auto-batch.
+	// AttemptTimeout is like Request.AttemptTimeout, for the reads of an auto-batch.
 	AttemptTimeout time.Duration
 }
 
-// Results has one result for each request of a batch, in their order. Values are fetched one at a
-// time, so their sum may exceed the memory budget.
+// Results yields one result for each request of a batch, in order. Values are fetched one at a
+// time, so their total size may exceed the memory budget.
 type Results interface {
 	// Next is called at most once for each request. An error is about that request only. The reply
 	// has no Body.
@@ -49,8 +52,8 @@ type Results interface {
 	Close()
 }
 
-// ShardResults are the results of one replica. If its connection breaks, all that are missing are a
-// *TransportError.
+// ShardResults are the results from one replica. If the connection to the replica breaks, Next
+// returns a *TransportError for each remaining request.
 type ShardResults interface {
 	Results
 	// Incomplete reports whether IsForAnotherReplica holds for any result.
@@ -68,14 +71,15 @@ func HasWrites(requests []*Request) bool {
 	return slices.ContainsFunc(requests, func(r *Request) bool { return !r.Operation.Reads() })
 }
 
-// IsForAnotherReplica reports whether a request was refused because its replica does not lead, or
-// because another shard has the key. It was not applied.
+// IsForAnotherReplica reports whether a request was refused because the replica is not the leader,
+// or because another shard owns the key. Such a request was not applied.
 func IsForAnotherReplica(err error) bool {
 	refusal, ok := err.(*wire.Error)
 	return ok && (refusal.Code == wire.CodeMisdirected || refusal.Code == wire.CodeSlotMoved)
 }
 
-// SendAlone is the error of a request that an auto-batch gives back to its client.
+// SendAlone returns the error that tells a client to send a request again, outside of an
+// auto-batch.
 func SendAlone(reason string) error {
 	return wire.Errorf(wire.CodeSendAlone, "%s: send this operation as a request of its own", reason)
 }

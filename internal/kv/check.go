@@ -5,8 +5,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Check returns a *wire.Error unless a front end could have made the request. Requests of other
-// nodes must pass it: an invalid command in the log would stop all replicas. maxValue is in bytes.
+// Check returns a *wire.Error unless the request is one that a front end could have produced.
+// Requests received from other nodes must be checked, because an invalid command in the log would
+// stop all replicas. maxValue is the size limit for values, in bytes.
 func (r *Request) Check(maxValue int64) error {
 	if err := CheckKey(len(r.Key)); err != nil {
 		return err
@@ -72,7 +73,7 @@ func (r *Request) hasValidConsistency() bool {
 		r.Consistency == wire.Bounded && r.MaxStale > 0
 }
 
-// CheckKey returns a *wire.Error unless a key may have so many bytes.
+// CheckKey returns a *wire.Error unless size is a valid key length, in bytes.
 func CheckKey(size int) error {
 	switch {
 	case size == 0:

@@ -8,7 +8,7 @@ import (
 // OperationQuery asks what became of the first request under an idempotency key.
 type OperationQuery struct {
 	IdempotencyKey string
-	Slot           *store.Slot // nil: any. Each slot has idempotency keys of its own.
+	Slot           *store.Slot // the slot to search, or nil for all; idempotency keys are scoped to a slot
 }
 
 // OperationRecord is what a shard remembers of a request under an idempotency key.

@@ -26,7 +26,7 @@ type NodeManager interface {
 	// Report describes the node and its replicas.
 	Report(ctx context.Context) (wire.NodeReport, error)
 	Details(ctx context.Context) (NodeDetails, error)
-	// Plan returns what the node would do as the leader of shard 0.
+	// Plan returns the placement changes that the node would make if it were the leader of shard 0.
 	Plan(ctx context.Context) (wire.PlacementPlan, error)
 	// AddReplica makes a replica on the node and returns its Raft id. It may be repeated.
 	AddReplica(ctx context.Context, wanted wire.NewReplica) (id string, err error)
@@ -36,20 +36,22 @@ type NodeManager interface {
 type NodeDetails struct {
 	Name  string      `json:"name"`
 	Slots []SlotUsage `json:"slots"`
-	// FindingSeconds says for how long the node has seen each finding, by its ID.
+	// FindingSeconds holds, by finding ID, how many seconds ago the node began to observe each
+	// finding.
 	FindingSeconds map[string]float64 `json:"finding_seconds"`
 	History        []Sample           `json:"history"` // the oldest first
 }
 
-// Sample describes a server in the time since the sample before.
+// Sample holds a server's metrics for the interval since the previous sample.
 type Sample struct {
-	AgeMillis int64   `json:"age_ms"`           // not a time of day, since clocks differ
+	AgeMillis int64   `json:"age_ms"`           // an age rather than a timestamp, because the clocks of nodes differ
 	Rate      float64 `json:"rate"`             // operations per second that clients have sent to this server
-	P99Micros int64   `json:"p99_us,omitempty"` // of these operations; 0 without any
+	P99Micros int64   `json:"p99_us,omitempty"` // 99th percentile latency of these operations; 0 if there were none
 	Bytes     uint64  `json:"bytes"`            // as the memory quota counts them
 }
 
-// SlotUsage says how much one replica has of a slot, and how much it was used.
+// SlotUsage describes how much data one replica holds in a slot, and how many operations it has
+// served there.
 type SlotUsage struct {
 	Shard wire.Shard `json:"shard"`
 	Index uint64     `json:"index"` // of the last entry that the replica has applied
@@ -64,8 +66,8 @@ type SlotUsage struct {
 type Contact struct {
 	Node         wire.Node `json:"node"`
 	TableVersion uint64    `json:"table_version"`
-	NeedsOthers  bool      `json:"needs_others"` // it lacks a leader, or could not register
-	Addresses    []string  `json:"addresses"`    // where it would look for nodes
+	NeedsOthers  bool      `json:"needs_others"` // a replica of the node has no leader, or the node has not registered its new address
+	Addresses    []string  `json:"addresses"`    // all peer addresses that the node knows
 	SourceHost   string    `json:"-"`            // where the call came from; set by the server
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// PlacesIn returns the places of each shard that has some in a table.
+// PlacesIn returns the buckets that each shard owns according to table. Shards without buckets are
+// omitted.
 func PlacesIn(table *wire.Table) map[wire.Shard]store.PlaceSet {
 	builders := map[wire.Shard]*store.PlaceSetBuilder{}
 	for s, owner := range table.Slots {
@@ -34,7 +35,8 @@ func PlacesIn(table *wire.Table) map[wire.Shard]store.PlaceSet {
 	return places
 }
 
-// SetPlaces is the reverse of PlacesIn. places are by shard, and have each place once.
+// SetPlaces is the inverse of PlacesIn: it stores the ownership of buckets in table. The sets are
+// indexed by shard, and must contain every bucket exactly once.
 func SetPlaces(table *wire.Table, places []store.PlaceSet) {
 	table.Slots, table.Divisions = make([]wire.Shard, store.SlotCount), nil
 	var parts [store.SlotCount][]wire.Part
@@ -58,11 +60,11 @@ func SetPlaces(table *wire.Table, places []store.PlaceSet) {
 	}
 }
 
-// SlotsIn returns how many slots the places make up.
+// SlotsIn returns the size of a set of buckets, measured in slots.
 func SlotsIn(places store.PlaceSet) wire.Slots { return wire.Slots(places.Len()) / store.BucketCount }
 
-// Weights say how much data or load each bucket has, by slot. A slot that is not left out has
-// store.BucketCount numbers.
+// Weights holds the amount of data or load in each bucket, by slot. Each slot in the map has 256
+// numbers, one per bucket.
 type Weights map[store.Slot][]uint64
 
 // Add adds other weights.
@@ -77,7 +79,7 @@ func (w Weights) Add(other Weights) {
 	}
 }
 
-// Of returns the weight of a place.
+// Of returns the weight of a bucket.
 func (w Weights) Of(p store.Place) uint64 {
 	if buckets := w[p.Slot()]; int(p.Bucket()) < len(buckets) {
 		return buckets[p.Bucket()]

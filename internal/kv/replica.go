@@ -8,14 +8,14 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Replica has the data calls of one replica, in this process or at another node. It never repeats
-// or forwards a call. An error is a *wire.Error if the replica has answered, and a *TransportError
-// if not.
+// Replica is the interface for reading and writing data at one replica, in this process or on
+// another node. It never retries or forwards a call. An error is a *wire.Error if the replica has
+// answered, and a *TransportError if not.
 type Replica interface {
 	// Execute executes a valid request for one key. A write needs the leader.
 	Execute(ctx context.Context, req *Request) (Reply, error)
-	// ExecuteBatch needs the leader, except for an auto-batch without writes. ctx does not bound
-	// the reading of the results.
+	// ExecuteBatch executes a batch. It needs the leader, except for an auto-batch without writes.
+	// ctx does not limit the time for reading the results.
 	ExecuteBatch(ctx context.Context, requests []*Request, o BatchOptions) (ShardResults, error)
 
 	// Propose has the leader apply one step of a transaction, or one piece of a delete by prefix.
@@ -23,19 +23,20 @@ type Replica interface {
 	// Inspect evaluates a part of a transaction in a linearizable view, without a lock or a log
 	// entry. If since is not nil, it also reports whether the keys have changed since then.
 	Inspect(ctx context.Context, part *store.Transaction, since *store.Revision) (Inspected, error)
-	// Operations looks up an idempotency key in a linearizable view. It finds at most one record
-	// in each slot.
+	// Operations looks up an idempotency key with a linearizable read. It returns at most one
+	// record per slot, and the buckets that the shard owns.
 	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.PlaceSet, err error)
-	// Scan opens rows of one view. They must be closed.
+	// Scan opens the selected rows of one view. The caller must close them.
 	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)
 	// Recheck reports from a linearizable view what has happened to the keys of a scan.
 	Recheck(context.Context, Recheck) (Rechecked, error)
-	// Dump opens all rows of one linearizable view. They must be closed. Only with acceptLocks may
-	// transactions hold keys in that view.
+	// Dump opens all rows of one linearizable view. The caller must close them. The view may
+	// contain locked keys only if acceptLocks is true.
 	Dump(ctx context.Context, acceptLocks bool) (Rows, DumpHeader, error)
-	// Watch pushes the changes since ShardWatch.After, the present position, and then each later
-	// change in the order of the log, until it is closed or has pushed an error. The context limits
-	// only the call. It may also fail with ErrTooManyWatches.
+	// Watch subscribes to changes. The replica pushes to the queue the changes since
+	// ShardWatch.After, then its current position, and then each later change in log order, until
+	// the subscription is closed or an error has been pushed. The context limits only the call
+	// itself. Watch may also fail with ErrTooManyWatches.
 	Watch(context.Context, ShardWatch, *WatchQueue) (Subscription, error)
 }
 
@@ -50,20 +51,22 @@ type WriteStarter interface {
 type PendingWrite interface {
 	// HasEnded reports whether Wait would return at once.
 	HasEnded() bool
-	// Wait must be called once. Unlike Execute it does not wait for a transaction that holds the
-	// key: the reply has wire.CodeLocked, and the write was not applied.
+	// Wait returns the result of the write, and must be called exactly once. Unlike Execute, it
+	// does not wait for a transaction that has locked the key: the reply then has wire.CodeLocked,
+	// and the write was not applied.
 	Wait(ctx context.Context) (Reply, error)
 }
 
-// LocalReplica is what only a replica in this process can say. Only WaitView blocks.
+// LocalReplica has the methods that are available only for a replica in this process. Only WaitView
+// blocks.
 type LocalReplica interface {
 	// Leader is the node that leads the shard; "" if none is known.
 	Leader() string
-	// LeaderChanged is closed when Leader changes.
+	// LeaderChanged returns a channel that is closed when the result of Leader changes.
 	LeaderChanged() <-chan struct{}
 	// HasCaughtUp reports whether the replica has caught up with the log since its start.
 	HasCaughtUp() bool
-	// WaitView waits for a view that satisfies is.
+	// WaitView waits for a view for which the function is returns true.
 	WaitView(ctx context.Context, is func(*store.View) bool) (*store.View, error)
 	// IsMember reports whether the replica belongs to its shard, as far as it knows.
 	IsMember() bool
@@ -74,6 +77,7 @@ type LocalReplica interface {
 	Leading() bool
 	// View is the latest state that the replica has applied.
 	View() *store.View
-	// Age is how long ago the clock of the state machine showed since, which is in ms.
+	// Age returns how much time has passed since the given state machine time, in ms (see
+	// store.View.Elapsed).
 	Age(since uint64) time.Duration
 }

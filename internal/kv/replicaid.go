@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// A replica's id in Raft is never used again in its shard: a replica that has lost its disk has
-// forgotten what it promised, and must not be taken for the old one. The first replicas have the
-// name of their node as id, later ones have a random part behind it.
+// A replica's Raft ID is never reused within its shard. A replica that has lost its disk has
+// forgotten its votes and the entries that it acknowledged, so its replacement must not be mistaken
+// for it. The initial replicas use the name of their node as ID; later replicas add a random
+// suffix.
 
 const idSeparator = "~"
 

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Status says how a request without a problem ended.
+// Status says how a successful request ended.
 type Status uint8
 
 const (
@@ -20,29 +20,29 @@ const (
 	NotModified        // a read's ReadConditions.NoneMatch names the key's revision
 )
 
-// Reply is the result of a Request that a replica has carried out or refused for good.
+// Reply is the result of a Request that a replica has executed or finally refused.
 type Reply struct {
-	Status   Status // if there is no Code
+	Status   Status // meaningful only if Code is ""
 	Outcome  wire.Outcome
 	Code     wire.Code // of the problem body; "" when there is none
 	Detail   string
-	Revision store.Revision // the tag; on precondition-failed the key's present revision
-	// Value is that of a get, or the sum of an increment. It may be shared with the store: read
-	// only.
+	Revision store.Revision // sent as the ETag; with precondition-failed, the key's current revision
+	// Value is the value that a get has read, or the new value after an increment. It is read only,
+	// because it may point into the store's memory.
 	Value []byte
 	// Body, if not nil, replaces Value and must be closed. It has a value that is still arriving
 	// from another node. See Length.
 	Body io.ReadCloser
 	Size int64 // of the whole value, in bytes; also for a head
-	// ExpiresIn is how long the key lives, if it expires and the reply says that it is there; else
-	// 0.
+	// ExpiresIn is the key's remaining lifetime. It is 0 if the key does not expire, or if the
+	// reply does not say that the key exists.
 	ExpiresIn time.Duration
 	ExpiresAt time.Time // its deadline, if it has one
 	Replayed  bool
 	Receipt   wire.Receipt
 
-	// TrackValue, if not nil, is called before a large value is sent, and what it returns
-	// afterwards.
+	// TrackValue, if not nil, must be called before a large value is sent to the client. The
+	// function that it returns must be called afterwards.
 	TrackValue func(to Connection, size int64) (sent func())
 }
 
@@ -62,8 +62,8 @@ func (p *Reply) Length(req *Request) int64 {
 	return p.Size
 }
 
-// Problem is the reply's problem body. The outcome is that of the reply and not that of the code: a
-// read that finds no key was carried out.
+// Problem returns the reply's problem body. The outcome comes from the reply rather than from the
+// error code, because a read that finds no key was still executed.
 func (p *Reply) Problem() wire.Problem {
 	problem := wire.NewProblem(p.Code, p.Detail)
 	problem.Outcome = p.Outcome
@@ -108,7 +108,8 @@ func WriteReply(req *Request, result store.Result) Reply {
 	return reply
 }
 
-// statusOf gives the status of a result, and its problem code; "" if it is none.
+// statusOf maps a result code of the state machine to a Status and an error code. The error code is
+// "" for a success.
 func statusOf(code store.Code) (Status, wire.Code) {
 	var problem wire.Code
 	switch code {
@@ -162,7 +163,7 @@ func writeDetail(req *Request, result store.Result) string {
 	case store.Locked:
 		return "a transaction holds the key for a moment: try again"
 	case store.NotANumber:
-		return "the value is not a whole number of 64 bits in decimal digits: store one, or increment another key"
+		return "the value is not a whole number of 64 bits in decimal digits: store such a number first, or increment another key"
 	case store.OutOfRange:
 		return "the sum would be below min, above max, or beyond 64 bits: nothing was changed"
 	case store.ReadsTooMuch:
@@ -170,13 +171,13 @@ func writeDetail(req *Request, result store.Result) string {
 	case store.PreconditionFailed:
 		return req.UnmetCondition(result.Revision)
 	case store.IdempotencyMismatch:
-		return "this Idempotency-Key was used for another request to the same slot: use a new key for a new request"
+		return "this Idempotency-Key was used for another request to the same slot: use a new idempotency key for each new request"
 	case store.IdempotencyFull:
-		return "too many writes under an Idempotency-Key in the last minutes: wait, number the writes of a batch (idempotency_number), or write without a key"
+		return "too many writes under an Idempotency-Key in the last minutes: wait, number the writes of a batch (idempotency_number), or write without an idempotency key"
 	case store.IdempotencyPassed:
-		return "a write with a higher number was executed under this key: if they were sent in order, so was this one, earlier"
+		return "a write with a higher number was executed under this idempotency key: if the writes were sent in order, this write was executed before it"
 	case store.IdempotencyGap:
-		return "the write before it under this key was not executed: send both again, in order"
+		return "the previous write under this idempotency key was not executed: send both writes again, in order"
 	case store.RestoreConflict:
 		return "other data was written to this part of the cluster after the restore began: restore into a new cluster, and let nobody write to it meanwhile"
 	}

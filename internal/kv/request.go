@@ -16,10 +16,10 @@ const (
 	Head
 	Put
 	Delete
-	Restore // of a batch only
+	Restore // allowed only in a batch
 	Increment
 	SetExpiry
-	Operations // their number
+	Operations // the number of operations
 )
 
 // String is the operation's name in metrics and logs.
@@ -35,10 +35,10 @@ type Request struct {
 	Operation Operation
 	Key       []byte
 	Value     []byte // put, restore
-	// TTL is how long the key lives: put, restore, increment if it creates the key, and set expiry.
-	// 0: until it is deleted.
+	// TTL is the key's time to live; 0 means that the key does not expire. It applies to put,
+	// restore and set expiry, and to an increment that creates the key.
 	TTL       time.Duration
-	ExpiresAt time.Time     // unless zero: a deadline in place of TTL
+	ExpiresAt time.Time     // if not zero, a deadline that is used instead of TTL
 	Step      int64         // increment
 	Bounds    *store.Bounds // increment; nil: none
 
@@ -46,16 +46,16 @@ type Request struct {
 
 	// Condition and Revision are what the state machine checks when it writes.
 	Condition store.Condition
-	Revision  store.Revision // with IfRevision; restore: of the key
+	Revision  store.Revision // with IfRevision, the required revision; for a restore, the key's revision
 	// restore: see store.Command
 	BaseRevision store.Revision
 
 	IdempotencyKey    string // writes; "" = none
-	IdempotencyNumber uint64 // writes that share a key; 0 = none
+	IdempotencyNumber uint64 // sequence number among writes that share an idempotency key; 0 = none
 
 	Consistency    wire.Consistency // reads
 	MaxStale       time.Duration    // with Bounded, > 0
-	AttemptTimeout time.Duration    // reads: how long this replica may take; 0: as long as the context
+	AttemptTimeout time.Duration    // reads: how long one replica may take; 0 means until the context ends
 }
 
 // Command returns the command of the state machine for the request.

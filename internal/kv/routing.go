@@ -8,13 +8,13 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Routing says which shard owns a key and where its replicas are, as far as this router knows.
-// It is immutable, and replaced as a whole. It may be out of date: what a shard owns, its own
-// state machine knows.
+// Routing says which shard owns a key and where its replicas are, as far as this router knows. It
+// is immutable, and is replaced as a whole. It may be out of date: only a shard's own state machine
+// knows for certain what the shard owns.
 type Routing struct {
 	Table       wire.Table                   // as shard 0 published it; Version 0: derived from the flags
 	Members     map[wire.Shard][]wire.Member // where to reach each shard
-	Moved       []Move                       // since the table was made, in the order in which they became known
+	Moved       []Move                       // splits learned from refusals that Table does not show yet, oldest first
 	Fingerprint wire.ClusterFingerprint      // in the cursors and event ids that clients get
 }
 
@@ -23,7 +23,7 @@ func NewRouting(table wire.Table) *Routing {
 	return &Routing{Table: table, Fingerprint: wire.FingerprintOf(table.ID)}
 }
 
-// Move says that a split has handed places to a shard.
+// Move says that a split has handed buckets over to the shard To.
 type Move struct {
 	Places store.PlaceSet
 	To     wire.Shard
@@ -43,7 +43,7 @@ func (t *Routing) ShardOf(key []byte) (wire.Shard, error) {
 	return shard, nil
 }
 
-// PlacesByShard groups places by the shards that own them according to this table.
+// PlacesByShard groups the given buckets by the shards that own them according to this Routing.
 func (t *Routing) PlacesByShard(places store.PlaceSet) map[wire.Shard]store.PlaceSet {
 	groups := PlacesIn(&t.Table)
 	for _, move := range t.Moved {
@@ -60,7 +60,7 @@ func (t *Routing) PlacesByShard(places store.PlaceSet) map[wire.Shard]store.Plac
 	return groups
 }
 
-// Shards lists those that own keys or have registered, ascending.
+// Shards returns the shards that own keys or have registered, in ascending order.
 func (t *Routing) Shards() []wire.Shard {
 	seen := map[wire.Shard]struct{}{}
 	for _, shard := range t.Table.Slots {

@@ -9,7 +9,7 @@ import (
 
 // ScanQuery selects the rows of a listing.
 type ScanQuery struct {
-	store.Selection // without After, which comes from Cursor
+	store.Selection // its After field is ignored; Cursor determines where to continue
 	KeysOnly        bool
 	CountOnly       bool   // no rows, only Listing.Count
 	Snapshot        bool   // all shards at one moment; needs wire.Linearizable
@@ -48,16 +48,17 @@ type ShardScan struct {
 	Limit       int              `json:"limit"` // rows at most
 	Consistency wire.Consistency `json:"consistency"`
 	MaxStale    time.Duration    `json:"max_stale,omitempty"`
-	// NoWait takes the view as it is, with locks and with rows that have just become due. While
-	// writes are held, these may stay. A Recheck must follow.
+	// NoWait uses the view as it is, even if it has locked keys or rows that have just passed their
+	// deadline. Waiting would be useless while writes are held, because only a write can remove
+	// these. The caller must follow up with a Recheck.
 	NoWait bool `json:"no_wait,omitempty"`
 }
 
 // ScanHeader describes the view from which the rows of a ShardScan come.
 type ScanHeader struct {
-	Index    uint64         `json:"index"`           // of the last log entry in it
-	Places   store.PlaceSet `json:"places"`          // that the shard owned
-	Revision store.Revision `json:"revision"`        // of the last change in it
+	Index    uint64         `json:"index"`           // index of the last log entry in the view
+	Places   store.PlaceSet `json:"places"`          // the buckets that the shard owned in the view
+	Revision store.Revision `json:"revision"`        // revision of the last change in the view
 	Count    uint64         `json:"count,omitempty"` // with CountOnly
 }
 
@@ -72,14 +73,15 @@ type Recheck struct {
 
 // Rechecked answers a Recheck from one linearizable view.
 type Rechecked struct {
-	Written bool `json:"written,omitempty"` // the shard has applied an entry, for any key
-	// Changed: one of the keys may have changed or moved. The other fields are then empty.
+	Written bool `json:"written,omitempty"` // the shard has applied some entry since the scan, for any key
+	// Changed is true if any of the keys may have changed or moved to another shard. The other
+	// fields are then empty.
 	Changed bool `json:"changed,omitempty"`
 	// Due says that one of the keys is past its deadline, and that the view still shows the key.
 	Due bool `json:"due,omitempty"`
-	// Locking are the transactions that hold one of the keys in this shard.
+	// Locking lists the transactions that have locked any of the keys in this shard.
 	Locking []store.TransactionID `json:"locking,omitempty"`
-	// Committed are the transactions that this shard has decided to execute, and that may still
-	// hold one of the keys in any shard.
+	// Committed lists the transactions that this shard has decided to execute, and that may still
+	// hold a lock on any of the keys, in any shard.
 	Committed []store.TransactionID `json:"committed,omitempty"`
 }

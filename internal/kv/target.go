@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Target is a replica to send calls to. Targets can be compared.
+// Target is a replica to send calls to. Targets can be compared with ==.
 type Target struct {
 	Shard   wire.Shard
 	Node    string
@@ -29,8 +29,8 @@ func (t Target) String() string {
 	return "node " + t.Node
 }
 
-// Attempt carries a request out at one replica. It returns nil, or the error of its call unchanged:
-// that decides whether another attempt may follow.
+// Attempt executes a request at one replica. It must return the error of its call unchanged,
+// because the caller uses that error to decide whether it may retry.
 type Attempt = func(ctx context.Context, to Target) error
 
 // LocalReplicas are the replicas in this process. They may come and go.
@@ -40,14 +40,17 @@ type LocalReplicas interface {
 	Targets() []Target
 }
 
-// Peers reaches the other nodes of one cluster. No method blocks: calls open the connections.
+// Peers provides handles for calling the other nodes of one cluster. No method blocks, because
+// connections are opened only when a handle is used.
 type Peers interface {
 	Replica(shard wire.Shard, node, address string) Target
-	// Node returns the node at a peer address. With the name "" it is whichever node is there.
+	// Node returns a handle for the node at a peer address. If name is "", any node at that address
+	// is accepted.
 	Node(name, address string) Node
 	// ClusterID is "" while the cluster is not known.
 	ClusterID() string
-	// AdoptCluster sets the id unless one is known. It reports false for that of another cluster.
+	// AdoptCluster sets the cluster ID if none is known yet. It reports false if a different ID is
+	// already set.
 	AdoptCluster(id string) bool
 }
 
@@ -68,8 +71,9 @@ func (e *TransportError) Error() string {
 
 func (e *TransportError) Unwrap() error { return e.Err }
 
-// FinalError turns the error of a last attempt into what the client gets: a replica's refusal as it
-// is, a missing reply as an unknown outcome if the request was sent.
+// FinalError converts the error of the last attempt into the error for the client. A replica's
+// refusal is returned unchanged. A missing reply becomes "unknown outcome" if the request was sent,
+// and "unreachable" if not.
 func FinalError(err error) error {
 	var noReply *TransportError
 	if !errors.As(err, &noReply) {
@@ -81,8 +85,8 @@ func FinalError(err error) error {
 	return wire.Errorf(wire.CodeUnknownOutcome, "%v: the write may or may not take effect; read the key, or repeat the write under its Idempotency-Key", noReply)
 }
 
-// ReadError is FinalError for a read. That changes nothing, so a lost reply does not make its
-// outcome unknown.
+// ReadError is like FinalError, for a read. A read changes nothing, so a lost reply does not make
+// its outcome unknown.
 func ReadError(err error) *wire.Error {
 	var noReply *TransportError
 	if errors.As(err, &noReply) {

@@ -13,7 +13,7 @@ type Transaction struct {
 	Then, Else []Request
 
 	IdempotencyKey string
-	Hash           []byte // of the body: the same request has the same one
+	Hash           []byte // hash of the request body, used to recognize a repetition
 
 	// NoLocks says that the caller may not make writes of these keys wait. It requires OnlyReads.
 	NoLocks bool
@@ -59,8 +59,8 @@ type TransactionReply struct {
 type LockPolicy bool
 
 const (
-	FailAtLocks  LockPolicy = false // its result is store.Locked at once
-	WaitForLocks LockPolicy = true  // only after it has waited for 0.5 s
+	FailAtLocks  LockPolicy = false // return store.Locked immediately
+	WaitForLocks LockPolicy = true  // wait up to 0.5 s for the locks before returning store.Locked
 )
 
 // Applied is the result of a command that the state machine has executed, or of a command that
@@ -71,7 +71,8 @@ type Applied struct {
 
 	// Only Replica.Propose sets the fields below.
 
-	// CommitDeadline is the store.Transaction.Deadline for transactions that begin later.
+	// CommitDeadline is a value for store.Transaction.Deadline that transactions may use if they
+	// begin after this reply.
 	CommitDeadline uint64
 	// WallClock is the time of the leader after it has applied the command, in ms since 1970.
 	WallClock uint64

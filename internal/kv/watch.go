@@ -10,10 +10,10 @@ import (
 
 // WatchQuery says what a client watches: one key, or all keys with a prefix.
 type WatchQuery struct {
-	Key      []byte // empty: by prefix
+	Key      []byte // if empty, Prefix is watched instead
 	Prefix   []byte
 	After    string // the id of the last event that the client has seen; "": none
-	FromNow  bool   // leave out the present rows; After implies this
+	FromNow  bool   // skip the initial listing of existing keys; implied by After
 	Previous bool   // events also have the value before the change
 }
 
@@ -25,38 +25,40 @@ func (q *WatchQuery) Keys() store.Keys {
 	return store.Keys{Start: q.Prefix, IsPrefix: true}
 }
 
-// Watch is an open watch, for use by one goroutine. After an error only Close may follow. When the
-// context of Service.Watch ends, the error is its cause.
+// Watch is an open watch, for use by one goroutine. After an error, only Close may be called. When
+// the context passed to Service.Watch ends, the methods return that context's cause as their error.
 type Watch interface {
-	// Rows are the present rows, if the query asks for them. Read them all before Receive.
+	// Rows is the initial listing of existing keys, if the query asks for it. Read all rows before
+	// calling Receive.
 	Rows
 	// Receive waits for the next events and calls send for each. It may return without any, and
 	// waits for HeartbeatInterval at most. An error of send is returned as it is.
 	Receive(send func(Event) error) error
 }
 
-// Event is what a client of a watch gets after the present rows.
+// Event is what a watch delivers after the initial listing.
 type Event struct {
-	Kind   string        // wire.EventReady, or the kind of Change; "": it only has a new ID
-	ID     string        // for WatchQuery.After; "": the previous one stays in force
+	Kind   string        // wire.EventReady, the kind of Change, or "" for a heartbeat that only carries an ID
+	ID     string        // the value for WatchQuery.After to resume here; if "", the previous ID still applies
 	Change wire.KeyEvent // read only
 }
 
 const (
-	// HeartbeatInterval is how often a quiet watch gets a position, which shows that it is alive.
-	// HAProxy closes a quiet connection after 15 s.
+	// HeartbeatInterval is how often an idle watch is sent its position, which shows that the watch
+	// is alive. HAProxy closes a connection that is idle for 15 s.
 	HeartbeatInterval = 5 * time.Second
-	// BusyPositionInterval is how often a watch with changes gets a position. The changes say
-	// nothing about other keys, and a watch can resume only while the changes of all keys since
-	// its position are kept.
+	// BusyPositionInterval is how often a watch that receives changes asks for the current position
+	// of each shard. Its changes alone do not show how far other keys have advanced, and a watch
+	// can resume only while the replica still keeps the changes of all keys since the watch's
+	// position.
 	BusyPositionInterval = time.Second
 )
 
 // ShardWatch says which keys of one shard are watched.
 type ShardWatch struct {
 	Keys   store.Keys     `json:"keys"`
-	Places store.PlaceSet `json:"places"` // only in these; the shard must own them all
-	// After is what the watcher has seen already; nil: everything until now.
+	Places store.PlaceSet `json:"places"` // only keys in these buckets; the shard must own them all
+	// After is the position after which changes are delivered. If it is nil, the watch starts now.
 	After    store.Position `json:"after,omitempty"`
 	Previous bool           `json:"previous,omitempty"` // with the values before the changes
 }
@@ -90,9 +92,10 @@ type KeyChange struct {
 // WatchUpdate is what a replica tells a watcher. One of its fields is set.
 type WatchUpdate struct {
 	Change *KeyChange `json:"change,omitempty"`
-	// Position: the watcher has got all changes up to here.
+	// Position says that the watcher has received all changes of the shard up to this revision.
 	Position *store.ShardRevision `json:"position,omitempty"`
-	// Err ends the watch. With CodeSlotMoved another shard has some of the keys, and the watcher
-	// can go on there after its position. With CodeWatchGap this replica does not have all changes.
+	// Err ends the subscription. CodeSlotMoved means that some of the keys have moved to another
+	// shard, where the watcher can continue from its position. CodeWatchGap means that this replica
+	// no longer has all requested changes.
 	Err *wire.Error `json:"error,omitempty"`
 }

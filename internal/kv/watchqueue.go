@@ -8,15 +8,16 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 )
 
-// maxQueuedUpdates and maxQueuedBytes bound what waits for a slow watcher, besides the changes that
-// it asked for at the beginning.
+// maxQueuedUpdates and maxQueuedBytes limit the updates that may wait for a slow watcher. They do
+// not apply to the backlog that is queued before the first call of Wait.
 const (
 	maxQueuedUpdates = 10_000
 	maxQueuedBytes   = 4 << 20
 )
 
-// WatchQueue is between the replicas that push updates and the one goroutine that sends them. When
-// its reader is too slow it ends with an error: then nothing more is queued.
+// WatchQueue passes updates from the replicas that push them to the one goroutine that sends them
+// to the client. If that reader is too slow, the queue appends an error and accepts no further
+// updates.
 type WatchQueue struct {
 	wake chan struct{} // has a token when updates were added
 
@@ -25,10 +26,10 @@ type WatchQueue struct {
 		updates []WatchUpdate
 		bytes   int
 		started bool // the reader has taken the first updates
-		ended   bool // the last one is an error
+		ended   bool // an error was queued or Close was called, so updates are ignored
 
-		copies  *budget.Holder // for copies that wait here, or that the reader still sends
-		sending int64          // the part of copies that the reader has taken
+		copies  *budget.Holder // memory of copied updates that are queued or still being sent
+		sending int64          // bytes in copies that belong to updates that the reader has taken
 	}
 }
 
@@ -47,13 +48,15 @@ func (q *WatchQueue) Close() {
 	q.mu.copies.Close()
 }
 
-// Push adds an update of a local replica. It never blocks. After an error it ignores all further
-// ones. The budget is not charged: all watchers share a change, so one large value would end most
-// of them for memory that they do not take.
+// Push adds an update from a local replica. It never blocks, and it ignores all updates after an
+// error. It does not charge the memory budget, because all local watchers share one copy of a
+// change. Charging each of them for a large value would end most watches for memory that they do
+// not use.
 func (q *WatchQueue) Push(update WatchUpdate) { q.push(update, 0) }
 
-// PushCopy is Push for an update of another node, of which each watcher has its own copy. The queue
-// ends if the budget has no memory for it.
+// PushCopy is like Push, for an update received from another node. Each watcher has its own copy of
+// such an update, so it is charged to the memory budget. If it does not fit, the queue ends with an
+// error.
 func (q *WatchQueue) PushCopy(update WatchUpdate) {
 	switch {
 	case update.Change != nil:
@@ -84,9 +87,9 @@ func (q *WatchQueue) push(update WatchUpdate, copied int64) {
 	}
 	switch {
 	case q.mu.started && (len(q.mu.updates) >= maxQueuedUpdates || q.mu.bytes > maxQueuedBytes):
-		update = WatchUpdate{Err: wire.Errorf(wire.CodeWatchSlow, "the changes were read too slowly, and too many wait: go on after the last position")}
+		update = WatchUpdate{Err: wire.Errorf(wire.CodeWatchSlow, "the changes were read too slowly, and too many are queued: resume the watch after the last event id")}
 	case copied > 0 && !q.mu.copies.Take(copied):
-		update = WatchUpdate{Err: wire.Errorf(wire.CodeWatchSlow, "this node has no memory for more changes that wait to be read: go on after the last position")}
+		update = WatchUpdate{Err: wire.Errorf(wire.CodeWatchSlow, "this node has no memory for more unread changes: resume the watch after the last event id")}
 	}
 	q.mu.updates = append(q.mu.updates, update)
 	q.mu.ended = update.Err != nil
@@ -96,14 +99,15 @@ func (q *WatchQueue) push(update WatchUpdate, copied int64) {
 	}
 }
 
-// Wait returns all updates that were pushed since the last call, or none if timeout is over. It
-// reports false when done is closed. The caller must not keep the updates of the last call.
+// Wait returns all updates that were pushed since the previous call, waiting up to timeout if there
+// are none. It reports false once done is closed. The caller must be finished with the updates from
+// the previous call, because Wait returns their memory to the budget.
 func (q *WatchQueue) Wait(done <-chan struct{}, timeout time.Duration) ([]WatchUpdate, bool) {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for {
 		select {
-		case <-done: // also if there are always more updates
+		case <-done: // checked first, so that a steady stream of updates cannot hide it
 			return nil, false
 		default:
 		}
@@ -111,7 +115,7 @@ func (q *WatchQueue) Wait(done <-chan struct{}, timeout time.Duration) ([]WatchU
 			return updates, true
 		}
 		select {
-		case <-q.wake: // perhaps for updates that were taken before
+		case <-q.wake: // may be a stale signal for updates that were already taken
 		case <-timer.C:
 			return nil, true
 		case <-done:
@@ -123,7 +127,7 @@ func (q *WatchQueue) Wait(done <-chan struct{}, timeout time.Duration) ([]WatchU
 func (q *WatchQueue) take() []WatchUpdate {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.mu.sending > 0 { // all goroutines share the budget: most watches need not touch it
+	if q.mu.sending > 0 { // avoid contention on the shared budget, which most watches never use
 		q.mu.copies.Give(q.mu.sending)
 	}
 	q.mu.sending = q.mu.copies.Held()

@@ -19,7 +19,7 @@ type Agent struct {
 	started  time.Time
 	notReady func() []string
 	history  func() []kv.Sample
-	findings diagnosis.Ages // of this node and its replicas
+	findings diagnosis.Ages // how long each problem of this node and its replicas has existed
 }
 
 // Report describes this node and its replicas.
@@ -31,7 +31,7 @@ func (a *Agent) Report(ctx context.Context) (wire.NodeReport, error) {
 
 func (a *Agent) replicas(ctx context.Context) (all []wire.NodeStatus) {
 	for _, local := range a.dir.Locals() {
-		status, _ := local.Admin.Status(ctx) // a local replica always has one
+		status, _ := local.Admin.Status(ctx) // Status never fails for a local replica
 		all = append(all, status)
 	}
 	return all
@@ -47,7 +47,8 @@ func (a *Agent) Plan(ctx context.Context) (wire.PlacementPlan, error) {
 	return a.planner.localPlan(ctx), nil
 }
 
-// AddReplica makes a replica on this node. It fails with CodeConflict.
+// AddReplica creates a replica on this node and returns its Raft id. All failures are reported as
+// CodeConflict.
 func (a *Agent) AddReplica(_ context.Context, wanted wire.NewReplica) (string, error) {
 	id, err := a.host.AddReplica(wanted)
 	if err != nil {
@@ -59,7 +60,8 @@ func (a *Agent) AddReplica(_ context.Context, wanted wire.NewReplica) (string, e
 // findingInterval is the time between two checks of a node's own state.
 const findingInterval = 5 * time.Second
 
-// findingsLoop notes since when something is wrong with this node, until ctx ends.
+// findingsLoop periodically checks this node for problems and records when each problem began. It
+// runs until ctx ends.
 func (a *Agent) findingsLoop(ctx context.Context) {
 	for ; ctx.Err() == nil; await.Sleep(ctx, findingInterval) {
 		a.findings.Note(a.findingIDs(ctx), time.Now())

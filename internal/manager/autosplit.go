@@ -13,14 +13,15 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// SplitLimits say which shards a node splits by itself while it leads shard 0.
+// SplitLimits say which shards are split automatically. The limits of the node that leads shard 0
+// apply.
 type SplitLimits struct {
-	Bytes int64         // 0: by the capacity of the nodes
+	Bytes int64         // 0 means that the limit is derived from the capacity of the nodes
 	Load  int64         // operations per second
 	After time.Duration // how long that load must last
 }
 
-// splitShownFor is how long the plan names a split that the cluster has begun.
+// splitShownFor is how long an automatic split stays listed in the plan after it has started.
 const splitShownFor = 15 * time.Minute
 
 // autoSplitter begins the splits that placement.NextSplit calls for.
@@ -31,13 +32,14 @@ type autoSplitter struct {
 	timeout time.Duration
 	log     *slog.Logger
 
-	busy outages // by shard: its load is at the limit or above
+	busy outages // by shard: how long its load has been at or above the limit
 
 	mu       sync.Mutex
 	attempts []splitAttempt // the oldest first
 }
 
-// splitAttempt is a split that has begun, or that would not have helped.
+// splitAttempt records an automatic split that was started, or that was refused because it would
+// not have helped.
 type splitAttempt struct {
 	placement.Split
 	at       time.Time
@@ -45,7 +47,9 @@ type splitAttempt struct {
 	refusal  string
 }
 
-// noteLoads must be called in each pass. It adds to the shards what only time can tell.
+// noteLoads fills in the fields of the observed shards that depend on history: how long each shard
+// has been busy, and whether a split of it was refused recently. It must be called in every
+// reconcile pass.
 func (a *autoSplitter) noteLoads(o *observation, loads *loads, now time.Time) {
 	for i := range o.cluster.Shards {
 		s := &o.cluster.Shards[i]
@@ -86,7 +90,7 @@ func (a *autoSplitter) splitIfNeeded(ctx context.Context, o observation) {
 	}
 	a.log.Info("splitting a shard automatically", "shard", wanted.Shard, "new_shard", split.NewShard, "reason", wanted.Reason)
 	a.remember(splitAttempt{Split: wanted, at: time.Now(), newShard: split.NewShard})
-	a.busy.note(fmt.Sprint(wanted.Shard), true, time.Now()) // the split may end between two passes
+	a.busy.note(fmt.Sprint(wanted.Shard), true, time.Now()) // reset the busy time here, because no pass may see the split in progress
 }
 
 // allReplicasServe reports whether each shard has a leader, and each voter is ready.
@@ -97,7 +101,8 @@ func (o *observation) allReplicasServe() bool {
 	})
 }
 
-// remember replaces an earlier refusal of the same split.
+// remember records an attempt. It replaces any earlier refusal of the same kind of split for the
+// same shard.
 func (a *autoSplitter) remember(attempt splitAttempt) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,7 +111,8 @@ func (a *autoSplitter) remember(attempt splitAttempt) {
 	}), attempt)
 }
 
-// recent forgets attempts that are old. A refusal stays until it would have been repeated.
+// recent drops old attempts and returns the rest. A refusal is kept for twice limits.After, so that
+// it is still listed when the split is tried again.
 func (a *autoSplitter) recent(now time.Time) []splitAttempt {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 
 const (
 	balanceInterval = time.Second            // between two passes while nothing has to move
-	movingInterval  = 200 * time.Millisecond // the same while something has
+	movingInterval  = 200 * time.Millisecond // between two passes while replicas or leaders are moving
 )
 
 // balancer keeps replicas and leaders where they belong. In each reconcile pass it observes the
@@ -27,14 +27,15 @@ type balancer struct {
 	host     Host
 	observer *observer
 	splits   *autoSplitter
-	timeout  time.Duration // of the steps of one pass
+	timeout  time.Duration // for all steps of one pass together
 	log      *slog.Logger
 
 	moves leaderMoves
 	limit copyLimit
 }
 
-// run takes one step after the other while the local replica leads shard 0.
+// run repeats the reconcile pass until ctx ends. It acts only while the local replica leads shard
+// 0.
 func (b *balancer) run(ctx context.Context) {
 	interval := balanceInterval
 	for ctx.Err() == nil {
@@ -44,7 +45,8 @@ func (b *balancer) run(ctx context.Context) {
 		if !exists || !local.Local.Leading() {
 			continue
 		}
-		// After a restart the node has the table that it stored, whose settings may be out of date.
+		// Wait until the directory's slot table is as new as the local replica's. After a restart
+		// the directory starts with the table saved on disk, whose settings may be out of date.
 		table, _ := local.Local.View().Table()
 		if !b.dir.Await(ctx, func(t *kv.Routing) bool { return t.Table.Version >= table.Version }) {
 			continue
@@ -71,9 +73,9 @@ func (b *balancer) invite(ctx context.Context, wiped []wire.Node) {
 	}
 }
 
-// leaderMoves remembers since when each shard's leader should be on another node. A leader moves
-// only after leaderMoveDelay: after a failure, or a person's command, nobody gains by a quick
-// return.
+// leaderMoves records, for each shard, since when the plan has wanted its leader on another node.
+// The leader is moved only after leaderMoveDelay, because moving it back right after a failure or a
+// manual transfer would help nobody.
 type leaderMoves map[wire.Shard]leaderMove
 
 type leaderMove struct {
@@ -83,8 +85,8 @@ type leaderMove struct {
 
 const leaderMoveDelay = 10 * time.Second
 
-// isDue notes that a shard's leader should be on a node, and reports whether it has been so for
-// long.
+// isDue records that the plan wants the shard's leader on node, and reports whether that has been
+// the case for at least leaderMoveDelay.
 func (w leaderMoves) isDue(shard wire.Shard, node string) bool {
 	if move := w[shard]; move.node != node {
 		w[shard] = leaderMove{node, time.Now()}
@@ -98,12 +100,13 @@ func (w leaderMoves) forgetUnplanned(plan placement.Plan) {
 	})
 }
 
-// reconcile takes the next step of each shard, if there is one. A copy may wait for others to the
-// same node. It reports whether there was any step.
+// reconcile takes the next step of each shard that has one. A copy may have to wait for other
+// copies to the same node. The result reports whether any shard took a step or is waiting to start
+// a copy.
 func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
-	b.registerReadReplicas(ctx, o) // first: no router shall need one that is removed below
+	b.registerReadReplicas(ctx, o) // do this first, so that routers stop depending on a read replica that is removed below
 	busy := map[wire.Shard]bool{}
 	for _, shard := range o.cluster.Shards {
 		leader := o.leaders[shard.Number]
@@ -123,7 +126,7 @@ func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 		if busy[shard] || isSplitting(b.dir.Routing().Table, shard) && !o.isReplacingNode() || step.Kind == placement.MoveLeader && !b.moves.isDue(shard, step.Node) {
 			continue
 		}
-		busy[shard] = true // also if the step waits: the shard's next one may remove a replica
+		busy[shard] = true // set even if the step has to wait, because the shard's next step may remove a replica
 		if b.limit.mustWait(&o, step) {
 			continue
 		}
@@ -138,9 +141,10 @@ func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	return len(busy) > 0
 }
 
-// isSplitting reports whether a shard takes part in a split that is not finished. Its replicas stay
-// beside each other until then, unless a node leaves: a node that restarts makes its replica of
-// the new shard again from the one of the old shard.
+// isSplitting reports whether a shard is the old or the new shard of an unfinished split. Until the
+// split is finished, the balancer keeps the replicas of both shards on the same nodes, unless a
+// node is leaving. The reason is that a node that restarts rebuilds its replica of the new shard
+// from its replica of the old shard.
 func isSplitting(table wire.Table, shard wire.Shard) bool {
 	return slices.ContainsFunc(table.Splits, func(s wire.Split) bool { return s.Shard == shard || s.NewShard == shard })
 }
@@ -174,10 +178,11 @@ func (b *balancer) takeStep(ctx context.Context, o observation, step placement.S
 	}
 }
 
-// addLearner has a node make a replica of a shard, and the shard add it without a vote.
+// addLearner asks a node to create a replica of a shard, and then asks the shard's leader to add
+// that replica as a learner.
 func (b *balancer) addLearner(ctx context.Context, leader wire.NodeStatus, node string) error {
 	if memberOn(leader, node) != "" {
-		return nil // it is catching up
+		return nil // the replica is already a member and is catching up
 	}
 	n, known := b.dir.Routing().Node(node)
 	if !known {
@@ -191,7 +196,7 @@ func (b *balancer) addLearner(ctx context.Context, leader wire.NodeStatus, node 
 	return b.changeMember(ctx, leader, kv.AddLearner, id)
 }
 
-// memberAddresses are the voters of a shard by their Raft ids.
+// memberAddresses returns the addresses of a shard's voters, each with its Raft id as the ID.
 func (b *balancer) memberAddresses(leader wire.NodeStatus) (members []wire.Member) {
 	for _, id := range leader.Configuration.Voters {
 		m, _ := b.dir.Member(kv.NodeOf(id))
@@ -201,8 +206,8 @@ func (b *balancer) memberAddresses(leader wire.NodeStatus) (members []wire.Membe
 	return members
 }
 
-// changeMember changes a member of a shard, if its configuration is still the one that its leader
-// has reported.
+// changeMember adds, promotes or removes a member of a shard. The change is refused if the shard's
+// configuration is no longer the one in the leader's report.
 func (b *balancer) changeMember(ctx context.Context, leader wire.NodeStatus, change kv.MemberAction, id string) error {
 	request := kv.MemberChange{Change: change, ID: id, Configuration: leader.Configuration.Index}
 	return b.shards.Write(ctx, leader.Shard, func(ctx context.Context, to kv.Target) error {

@@ -12,11 +12,13 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// This file chooses the places that leave a shard when it splits.
+// This file chooses the buckets that move to the new shard in a split.
 
-// halfOfPlaces is for a split that looks at no data. As long as the cluster follows linear hashing
-// it keeps to that: after each of N shards has split once, in their order, the shard of a slot is
-// slot % 2N. Otherwise half of the buckets of each slot leave, and so half of any keys.
+// halfOfPlaces chooses the buckets for the new shard without looking at any data. If the current
+// layout follows linear hashing, the split keeps that layout: once each of N shards has been split,
+// in order, a slot belongs to shard slot % 2N. Otherwise the new shard gets half of the shard's
+// buckets in every slot, and therefore about half of the keys, however they are distributed over
+// the slots.
 func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
 	all, isLinear := kv.PlacesIn(table), table.SlotFunction == store.LastByte.String()
 	for _, places := range all {
@@ -29,7 +31,7 @@ func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
 		}
 	}
 	var leaving store.PlaceSetBuilder
-	odd := 0 // carried from range to range, so that single buckets take turns
+	odd := 0 // remainder carried to the next range, so that single-bucket ranges alternate between the shards
 	for first, last := range owned.Ranges {
 		buckets := int(last-first) + 1 + odd
 		if odd = buckets % 2; buckets > 1 {
@@ -39,8 +41,9 @@ func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
 	return leaving.Set()
 }
 
-// modulusOf returns the lowest number firstShardCount * 2^k for which the places are all slots with
-// one remainder; 0 if there is none.
+// modulusOf returns the smallest modulus of the form firstShardCount * 2^k such that the given
+// buckets are exactly the whole slots with one particular remainder. It returns 0 if there is no
+// such modulus.
 func modulusOf(places store.PlaceSet, firstShardCount uint32) int {
 	first := int(places.First().Slot())
 	for modulus := int(max(firstShardCount, 1)); modulus < 2*store.SlotCount; modulus *= 2 {
@@ -51,7 +54,7 @@ func modulusOf(places store.PlaceSet, firstShardCount uint32) int {
 	return 0
 }
 
-// slotsLike returns the slots first, first+step and so on.
+// slotsLike returns all buckets of the slots first, first+step, first+2*step and so on.
 func slotsLike(first, step int) store.PlaceSet {
 	var slots []store.Slot
 	for slot := first; slot < store.SlotCount; slot += step {
@@ -60,17 +63,20 @@ func slotsLike(first, step int) store.PlaceSet {
 	return store.WholeSlots(slots...)
 }
 
-// Shares of the weight that the lighter side of a split gets.
+// Thresholds for the fraction of the total weight that the lighter side of a split gets.
 const (
-	// evenShare is good enough to divide no slot. With it the largest of 12 shards stays below
-	// 17 %, as it does with exact halves.
+	// evenShare is the fraction from which a split along slot boundaries is even enough, so that no
+	// slot is divided. With this value the largest of 12 shards holds less than 17 % of the total,
+	// as it does with exact halves.
 	evenShare = 0.48
-	// usefulShare is the least that is worth a shard, as shards never merge.
+	// usefulShare is the smallest fraction that justifies a new shard, given that shards can never
+	// be merged again.
 	usefulShare = 0.2
 )
 
-// halfOfWeight returns places with about half of the weight, or why there are none. It divides at
-// most one slot, and only if whole slots cannot do it.
+// halfOfWeight returns a subset of the owned buckets that has about half of the total weight. If
+// there is no useful subset, problem says why. It divides at most one slot, and only if whole slots
+// do not give an even split.
 func halfOfWeight(owned store.PlaceSet, weights kv.Weights) (leaving store.PlaceSet, problem string) {
 	bySlot, total, heaviest := map[store.Slot]uint64{}, uint64(0), owned.First()
 	for place := range owned.All {
@@ -99,19 +105,20 @@ func halfOfWeight(owned store.PlaceSet, weights kv.Weights) (leaving store.Place
 	return best.places, ""
 }
 
-// side is what leaves in a split.
+// side is one of the two halves of a split: its buckets and their total weight.
 type side struct {
 	places store.PlaceSet
 	weight uint64
 }
 
-// share returns the part of the total that the lighter one of the two sides has.
+// share returns the fraction of total that the lighter half has, if the split separates s from the
+// rest.
 func (s side) share(total uint64) float64 {
 	return 0.5 - math.Abs(float64(s.weight)/float64(total)-0.5)
 }
 
-// lighterSide gives each slot, the heaviest first, to the side that has less so far (Graham's LPT
-// rule), and returns the side that has less at the end.
+// lighterSide distributes the slots, which must be sorted heaviest first, by giving each to the
+// side that is lighter so far (Graham's LPT rule). It returns the side that is lighter at the end.
 func lighterSide(owned store.PlaceSet, slots []store.Slot, weights map[store.Slot]uint64) side {
 	var lighter, heavier side
 	for _, slot := range slots {
@@ -123,8 +130,9 @@ func lighterSide(owned store.PlaceSet, slots []store.Slot, weights map[store.Slo
 	return lighter
 }
 
-// withPartOf adds so many of the first or last buckets of a slot that the side comes closest to
-// half of the total. So each shard has one range of buckets in a slot.
+// withPartOf returns s extended by some of the first or some of the last buckets of slot, chosen so
+// that its weight comes closest to half of total. Taking buckets only from one end ensures that
+// each shard owns a single contiguous range of buckets in the slot.
 func (s side) withPartOf(slot store.PlaceSet, weights kv.Weights, total uint64) side {
 	best, places := s, slices.Collect(slot.All)
 	for range 2 {

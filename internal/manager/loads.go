@@ -11,13 +11,14 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// loadTime is how slowly the averages follow: after a change of the load, an average has gone two
-// thirds of the way in this time. Leaders shall not move for what passes.
+// loadTime is the time constant of the moving averages: after the load changes, an average covers
+// about two thirds of the difference in this time. It is long so that brief peaks do not move
+// leaders.
 const loadTime = time.Minute
 
-// loads are the operations per second of the leaders of all shards, as moving averages.
+// loads tracks a moving average of the operations per second at the leader of each shard.
 type loads struct {
-	time time.Duration // 0: loadTime
+	time time.Duration // time constant of the averages; 0 means loadTime
 
 	mu      sync.Mutex
 	byShard map[wire.Shard]*load
@@ -25,13 +26,14 @@ type loads struct {
 
 type load struct {
 	since      time.Time
-	replica    string // that has counted operations
+	replica    string // id of the replica whose counter is stored in operations
 	operations uint64
 	at         time.Time
 	perSecond  float64
 }
 
-// note takes in what the leader of a shard says at some time, and returns the shard's load.
+// note updates the shard's average with the operation counter that its leader reported at the time
+// now, and returns the new average.
 func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,7 +49,7 @@ func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 	if passed <= 0 {
 		return int64(s.perSecond)
 	}
-	if s.replica == leader.ReplicaID && leader.Operations >= s.operations { // else another one leads, or it was started again
+	if s.replica == leader.ReplicaID && leader.Operations >= s.operations { // the counters are not comparable after a leader change or a restart
 		present := float64(leader.Operations-s.operations) / passed.Seconds()
 		s.perSecond += (present - s.perSecond) * (1 - math.Exp(-passed.Seconds()/cmp.Or(l.time, loadTime).Seconds()))
 	}
@@ -65,7 +67,8 @@ func (l *loads) of(shard wire.Shard) int64 {
 	return 0
 }
 
-// settled reports whether the loads can be compared: each average begins at 0.
+// settled reports whether all averages have run long enough to be compared with each other. A new
+// average starts at 0 and is too low at first.
 func (l *loads) settled(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +80,7 @@ func (l *loads) settled(now time.Time) bool {
 	return true
 }
 
-// slotLoad is the size and load of what one shard has of a slot.
+// slotLoad is the size and load of the part of a slot that one shard owns.
 type slotLoad struct {
 	Shard wire.Shard `json:"shard"`
 	Slot  store.Slot `json:"slot"`
@@ -102,11 +105,13 @@ type slotOnNode struct {
 	node string
 }
 
-// maxLoadInterval: an average over a longer time is not the present load.
+// maxLoadInterval is the longest time between two samples from which a load is computed. An average
+// over a longer time would not describe the current load.
 const maxLoadInterval = 15 * time.Second
 
-// note takes what the nodes say at now, and returns the loads since the last call. Sizes are those
-// of each shard's newest replica. It leaves out slots without data and load.
+// note records the counters that the nodes reported at the time now, and returns the load of each
+// slot since the previous call. Sizes are taken from the most up-to-date replica of each shard.
+// Slots with neither data nor load are omitted.
 func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads []slotLoad) {
 	before := *l
 	*l = slotLoads{at: now, counters: map[slotOnNode]uint64{}}

@@ -16,19 +16,19 @@ type Config struct {
 	Shards    Shards
 	Leaders   Leaders
 
-	Host     Host               // nil: a standalone router
+	Host     Host               // nil in a standalone router
 	Node     string             // the name of this node or router
-	NotReady func() []string    // why this server should get no requests, apart from its replicas
-	History  func() []kv.Sample // of this server
+	NotReady func() []string    // returns the reasons why this server is not ready, other than the state of its replicas
+	History  func() []kv.Sample // returns this server's recent metric samples
 
-	RequestTimeout time.Duration // of one change
+	RequestTimeout time.Duration // time limit for one change to the cluster
 	LeaderWait     time.Duration // how long a request may wait for an election
 	ReplaceAfter   time.Duration // how long a node may be unreachable before it loses its replicas
-	Splits         SplitLimits   // not for a standalone router
+	Splits         SplitLimits   // unused in a standalone router
 	Logger         *slog.Logger
 }
 
-// Directory has the slot table, and finds nodes and replicas: see shardrouter.Directory.
+// Directory holds the slot table and looks up nodes and replicas. See shardrouter.Directory.
 type Directory interface {
 	Routing() *kv.Routing
 	Changed() <-chan struct{}
@@ -61,21 +61,22 @@ type Leaders interface {
 
 // Host is the node in this process.
 type Host interface {
-	// Waiting says what the node waits for before it has joined a cluster; "" if it has joined.
+	// Waiting says what the node is waiting for in order to join a cluster. It returns "" once the
+	// node has joined.
 	Waiting() string
-	// Describe returns the node's report, without Started, NotReady and Replicas. self is how the
-	// node registers; nil before it has joined.
+	// Describe returns the node's report, leaving Started, NotReady and Replicas unset. self is the
+	// entry that the node registers in the slot table, or nil if the node has not joined yet.
 	Describe(table wire.Table, self *wire.Node) wire.NodeReport
 	SlotUsage() []kv.SlotUsage
 	// AddReplica makes a replica and returns its Raft id.
 	AddReplica(wire.NewReplica) (id string, err error)
-	// Init creates the cluster unless there is one.
+	// Init creates the cluster unless it already exists.
 	Init(context.Context) (wire.InitReply, error)
 	// Invite tells a node that has lost its data which cluster it belongs to.
 	Invite(ctx context.Context, peerAddress string, table wire.Table) error
 }
 
-// Manager holds the components. All are safe for concurrent use.
+// Manager bundles the components of this package. All of them are safe for concurrent use.
 type Manager struct {
 	Status    *Status
 	Planner   *Planner
@@ -94,7 +95,7 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	dir, shards, timeout, log := cfg.Directory, cfg.Shards, cfg.RequestTimeout, cfg.Logger
 	observer := &observer{dir: dir, replaceAfter: cfg.ReplaceAfter}
-	observer.loads.time = min(loadTime, cfg.Splits.After/5) // an average must not outlast a short peak
+	observer.loads.time = min(loadTime, cfg.Splits.After/5) // after a short peak, the average must drop again before Splits.After has passed
 	splits := &autoSplitter{shards: shards, limits: cfg.Splits, timeout: timeout, log: log}
 	m := &Manager{
 		Planner:  &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, splits: splits, node: cfg.Node},
@@ -119,8 +120,8 @@ func New(cfg Config) *Manager {
 	return m
 }
 
-// Run does the background work of a node until ctx ends, and joins its goroutines. In a standalone
-// router it returns at once.
+// Run does the background work of a node until ctx ends, and waits for its goroutines to exit. In a
+// standalone router it returns immediately.
 func (m *Manager) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, loop := range m.loops {

@@ -18,13 +18,14 @@ import (
 type NodeAdmin struct {
 	dir        Directory
 	shards     Shards
-	host       Host // nil: a standalone router
+	host       Host // nil in a standalone router
 	observer   *observer
 	timeout    time.Duration
 	leaderWait time.Duration
 }
 
-// InitCluster creates the cluster unless there is one. A standalone router cannot create one.
+// InitCluster creates the cluster unless it already exists. A standalone router cannot create a
+// cluster.
 func (a *NodeAdmin) InitCluster(ctx context.Context) (wire.InitReply, error) {
 	if a.host != nil {
 		return a.host.Init(ctx)
@@ -49,8 +50,9 @@ func (a *NodeAdmin) Find(name string) (wire.Node, error) {
 	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s", kv.Quote(name), strings.Join(names, ", "))
 }
 
-// SetDraining starts or cancels the move of a node's replicas and leaders to others, and returns
-// the changed node. It fails with CodeConflict if they have nowhere to go.
+// SetDraining starts or cancels the drain of a node, which moves its replicas and leaders to other
+// nodes. It returns the updated node. It fails with CodeConflict if the replicas have nowhere to
+// go.
 func (a *NodeAdmin) SetDraining(ctx context.Context, node wire.Node, draining bool) (_ wire.Node, err error) {
 	if node.Draining = draining; node.Draining {
 		err = a.letLeave(ctx, store.CommandDrainNode, node)
@@ -64,12 +66,13 @@ func (a *NodeAdmin) SetDraining(ctx context.Context, node wire.Node, draining bo
 	return node, nil
 }
 
-// Remove removes a node from the cluster for good. It fails with CodeConflict if the node is not
-// drained, or has replicas.
+// Remove permanently removes a node from the cluster. It fails with CodeConflict if the node has
+// not been drained or still has replicas.
 func (a *NodeAdmin) Remove(ctx context.Context, node wire.Node) error {
 	node.Draining = true
 	isListed := func(t *kv.Routing) bool { return slices.Contains(t.Table.Nodes, node) }
-	// Another node may have accepted the drain a moment ago.
+	// The drain may have been accepted through another node a moment ago, so wait briefly for it to
+	// appear in the local slot table.
 	briefly, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	a.dir.Await(briefly, isListed)
@@ -80,8 +83,8 @@ func (a *NodeAdmin) Remove(ctx context.Context, node wire.Node) error {
 	return nil
 }
 
-// mayRemove returns an error if a node has a replica, or if the balancer could give it a voter
-// before its removal is committed.
+// mayRemove returns an error if the node still has a replica, or if it is not marked as draining.
+// Without that mark, the balancer could give the node a voter before the removal is committed.
 func (o *observation) mayRemove(node wire.Node) error {
 	for _, shard := range slices.Sorted(maps.Keys(o.leaders)) {
 		if memberOn(o.leaders[shard], node.Name) != "" {
@@ -97,9 +100,10 @@ func (o *observation) mayRemove(node wire.Node) error {
 // newNodeTime is how long a node that has just been started may take to register.
 const newNodeTime = 5 * time.Second
 
-// letLeave drains or removes a node, unless replicas would have nowhere to go. Shard 0 refuses if a
-// node that the plan counts on has begun to leave since. It tries for a moment: a person who
-// replaces a node has often just started the new one.
+// letLeave drains or removes a node, depending on kind, unless its replicas would have nowhere to
+// go. The command lists the nodes that the plan relies on, and shard 0 refuses it if one of them
+// has started to leave in the meantime. letLeave retries a refusal for up to newNodeTime, because
+// an operator who replaces a node has often only just started the new node.
 func (a *NodeAdmin) letLeave(ctx context.Context, kind store.CommandKind, node wire.Node) error {
 	for end := time.Now().Add(newNodeTime); ; await.Sleep(ctx, registerInterval) {
 		o, err := a.observeAllShards(ctx, node.Name)
@@ -121,14 +125,15 @@ func (a *NodeAdmin) letLeave(ctx context.Context, kind store.CommandKind, node w
 	}
 }
 
-// changeNode has shard 0 carry out a command for a node.
+// changeNode sends a change of a node's entry in the slot table to the leader of shard 0.
 func (a *NodeAdmin) changeNode(ctx context.Context, change kv.NodeChange) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	return a.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error { return to.Admin.ChangeNode(ctx, change) })
 }
 
-// PlanDrain returns how the replicas of a node would move and which nodes stay, or why they cannot.
+// PlanDrain returns the steps that would move the replicas off a node, and the names of the nodes
+// that would remain. If the replicas cannot move, the error says why.
 func (a *NodeAdmin) PlanDrain(ctx context.Context, node string) (steps []wire.PlacementStep, staying []string, err error) {
 	o, err := a.observeAllShards(ctx, node)
 	if err != nil {
@@ -150,8 +155,8 @@ func (o *observation) planDrain(node string) (steps []wire.PlacementStep, stayin
 	return stepsOf(plan), staying, nil
 }
 
-// observeAllShards is observe, with an error unless every shard has a leader that answers. It waits
-// for an election, as leaders change often while a node is drained.
+// observeAllShards observes the cluster, and returns an error unless every shard has a reachable
+// leader. It waits a while for elections to finish, because leaders change often during a drain.
 func (a *NodeAdmin) observeAllShards(ctx context.Context, node string) (observation, error) {
 	for end := time.Now().Add(a.leaderWait / 2); ; await.Sleep(ctx, movingInterval) {
 		o := a.observer.observe(ctx)
@@ -159,7 +164,7 @@ func (a *NodeAdmin) observeAllShards(ctx context.Context, node string) (observat
 			return o, nil
 		}
 		if ctx.Err() != nil || time.Now().After(end) {
-			return o, wire.Errorf(wire.CodeNotReady, "not every shard has a leader at the moment, so nobody knows whether one needs node %s: try again", node)
+			return o, wire.Errorf(wire.CodeNotReady, "not every shard has a leader at the moment, so it is not known whether a shard needs node %s: try again", node)
 		}
 	}
 }

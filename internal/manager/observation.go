@@ -10,16 +10,16 @@ import (
 	"github.com/kvorum/kvorum/internal/placement"
 )
 
-// observation is the cluster as one pass sees it.
+// observation is the state of the cluster as seen in one reconcile pass.
 type observation struct {
-	reports map[string]*wire.NodeReport    // by node; nil: it did not answer
-	leaders map[wire.Shard]wire.NodeStatus // by shard: what its leader says
+	reports map[string]*wire.NodeReport    // by node; nil if the node did not answer
+	leaders map[wire.Shard]wire.NodeStatus // by shard: the status that its leader reported
 	cluster placement.Cluster
-	parents map[wire.Shard]wire.Shard // of shards whose split is not finished
+	parents map[wire.Shard]wire.Shard // maps the new shard of each unfinished split to the old shard
 	wiped   []wire.Node               // nodes that have lost their data, and belong to no cluster now
 
-	table  wire.Table   // older than the reports
-	shards []wire.Shard // in the table, also those without a leader
+	table  wire.Table   // read before the reports were requested
+	shards []wire.Shard // all shards in the table, including those without a leader
 }
 
 func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable time.Duration) {
@@ -58,7 +58,8 @@ func (o *observation) shard(leader wire.NodeStatus) placement.Shard {
 	return s
 }
 
-// reserveForLearners takes what is still to be copied from the capacity of their nodes.
+// reserveForLearners subtracts the bytes that the shard's learners have yet to receive from the
+// free space of their nodes.
 func (o *observation) reserveForLearners(s placement.Shard) {
 	for i := range o.cluster.Nodes {
 		if n := &o.cluster.Nodes[i]; slices.Contains(s.Learners, n.Name) || slices.Contains(s.NewReadReplicas, n.Name) {
@@ -67,7 +68,8 @@ func (o *observation) reserveForLearners(s placement.Shard) {
 	}
 }
 
-// replicaOn is what a node says of its replica of a shard; the zero value if it says nothing.
+// replicaOn returns the status that a node reported for its replica of a shard, or the zero value
+// if it reported none.
 func (o *observation) replicaOn(node string, shard wire.Shard) wire.NodeStatus {
 	if report := o.reports[node]; report != nil {
 		for _, s := range report.Replicas {
@@ -79,9 +81,10 @@ func (o *observation) replicaOn(node string, shard wire.Shard) wire.NodeStatus {
 	return wire.NodeStatus{}
 }
 
-// isLost reports whether a member of a shard is gone for good: its node answers, and does not have
-// it. So its disk was lost, or it was never made. A node that was down while the shard was split
-// off makes its replica when it has applied the split.
+// isLost reports whether a member of a shard is permanently gone, which is the case if its node
+// answers but does not have the replica. Either the node has lost its disk, or the replica was
+// never created. The exception is the new shard of an unfinished split: a node that was down during
+// the split still creates its replica when it applies the split entry.
 func (o *observation) isLost(shard wire.Shard, id string) bool {
 	report := o.reports[kv.NodeOf(id)]
 	if report == nil || !report.Joined || report.Has[shard] == id {
@@ -97,8 +100,9 @@ func (o *observation) isReady(shard wire.Shard, id string) bool {
 	return report != nil && slices.ContainsFunc(report.Replicas, func(s wire.NodeStatus) bool { return s.Shard == shard && s.ReplicaID == id && s.Ready })
 }
 
-// needsVote reports whether the voters that remain after the removal of a ready one would have no
-// ready majority. A plan does not see that: a node that starts answers before its replicas do.
+// needsVote reports whether id is a ready voter whose removal would leave the shard without a
+// majority of ready voters. Package placement cannot detect this, because it knows only which nodes
+// are reachable, and a starting node answers before its replicas are ready.
 func (o *observation) needsVote(leader wire.NodeStatus, id string) bool {
 	voters := leader.Configuration.Voters
 	ready := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return !o.isReady(leader.Shard, voter) })
@@ -115,9 +119,11 @@ func memberOn(leader wire.NodeStatus, node string) string {
 	return ""
 }
 
-// isReplacingNode reports whether a node that leaves still has a replica: it has been unreachable
-// for long, or somebody drains it. A split may be waiting for just that node, if its disk is full.
-// Each shard counts: the old one keeps its replicas until the moves of the new one have ended.
+// isReplacingNode reports whether a voting node that is being drained, or has been unreachable for
+// too long, still has a replica. In that case the balancer also moves the replicas of splitting
+// shards, because a split may be waiting for that very node, for example if its disk is full. A
+// replica of any shard counts, because the old shard of a split keeps its replicas until the new
+// shard's moves have finished.
 func (o *observation) isReplacingNode() bool {
 	return slices.ContainsFunc(o.cluster.Nodes, func(n placement.Node) bool {
 		leaves := !n.NonVoting && (n.UnreachableFor >= o.cluster.ReplaceAfter || n.Draining)
@@ -162,8 +168,8 @@ func (o *observation) mayStop(node string, shards []wire.Shard) error {
 	return nil
 }
 
-// maxLag is how many entries a replica may lack and still count as up to date. The nodes do not
-// answer at the same moment.
+// maxLag is how many entries a replica may be behind its leader and still count as up to date. Some
+// tolerance is needed because the nodes do not report at the same instant.
 const maxLag = 500
 
 // isUpToDate reports whether a node's replica is ready, and follows this leader closely.
@@ -172,7 +178,7 @@ func (o *observation) isUpToDate(leader wire.NodeStatus, node string) bool {
 	return o.isReady(leader.Shard, memberOn(leader, node)) && s.Leader == leader.Node && s.LastLogIndex+maxLag >= leader.CommitIndex
 }
 
-// copies says how far each new replica has come, in the order of the shards.
+// copies returns the progress of every replica that is being added, ordered by shard.
 func (o *observation) copies() (all []wire.ReplicaCopy) {
 	for _, s := range o.cluster.Shards {
 		leader := o.leaders[s.Number]
@@ -185,7 +191,7 @@ func (o *observation) copies() (all []wire.ReplicaCopy) {
 	return all
 }
 
-// copyTo describes one learner.
+// copyTo returns the progress of the learner with the given id.
 func (o *observation) copyTo(leader wire.NodeStatus, id string) wire.ReplicaCopy {
 	c := wire.ReplicaCopy{Shard: leader.Shard, Node: kv.NodeOf(id)}
 	for _, transfer := range leader.SnapshotTransfers {

@@ -13,8 +13,8 @@ import (
 // reportTimeout is how long a node may take to report its state.
 const reportTimeout = time.Second
 
-// observer collects the reports of all nodes. It remembers what one report cannot say: for how long
-// something has failed, and the average loads.
+// observer collects the reports of all nodes. It also tracks what a single report cannot show: how
+// long a node or disk has been failing, and the average load of each shard.
 type observer struct {
 	dir          Directory
 	replaceAfter time.Duration
@@ -24,12 +24,13 @@ type observer struct {
 	loads        loads
 }
 
-// observe calls all nodes at once.
+// observe requests the reports of all nodes concurrently and combines them.
 func (ob *observer) observe(ctx context.Context) observation {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	// The table must be older than the reports. Otherwise a split may have ended since a node said
-	// that it has no replica of the new shard yet, and that replica would count as lost.
+	// Read the slot table before requesting the reports. Otherwise a split could finish after a
+	// node has reported that it has no replica of the new shard yet, and that replica would wrongly
+	// count as lost.
 	routing := ob.dir.Routing()
 	nodes := routing.Table.Nodes
 	reports, errs := make([]*wire.NodeReport, len(nodes)), make([]error, len(nodes))
@@ -71,30 +72,33 @@ func (ob *observer) observe(ctx context.Context) observation {
 	return o
 }
 
-// hasSlowLink reports whether any replica avoids a node as a leader.
+// hasSlowLink reports whether any replica has reported a slow link to node, and therefore avoids
+// making it the leader.
 func hasSlowLink(node string, reports []*wire.NodeReport) bool {
 	avoids := func(s wire.NodeStatus) bool { return slices.Contains(s.SlowLinks, node) }
 	return slices.ContainsFunc(reports, func(r *wire.NodeReport) bool { return r != nil && slices.ContainsFunc(r.Replicas, avoids) })
 }
 
-// diskFailureTimeout is how long a disk may be full or stalled before its node gets nothing more to
-// do.
+// diskFailureTimeout is how long a disk may be full or stalled before its node stops getting new
+// replicas and leaderships.
 const diskFailureTimeout = 10 * time.Second
 
-// diskFails notes the state of a node's disk, and reports whether it has not been ok for long.
+// diskFails records the state of a node's disk, and reports whether the disk has been failing for
+// at least diskFailureTimeout.
 func (ob *observer) diskFails(node string, report *wire.NodeReport) bool {
 	isOK := report == nil || report.DiskState == "ok"
 	return ob.failingDisks.note(node, isOK, time.Now()) >= diskFailureTimeout
 }
 
 var (
-	// errWiped says that a node has lost its data: it has another disk, and belongs to no cluster.
+	// errWiped means that a node has lost its data: it reports a different disk id and belongs to
+	// no cluster.
 	errWiped     = errors.New("the node has lost its data")
 	errOtherDisk = errors.New("the node has another disk than the cluster knows")
 )
 
-// reportOf fetches the report of a node. One with another disk than in the slot table is another
-// node.
+// reportOf fetches the report of a node. It returns an error if the reported disk id differs from
+// the one in the slot table, because the process that answered is then a different node.
 func reportOf(ctx context.Context, dir Directory, n wire.Node) (*wire.NodeReport, error) {
 	report, err := dir.Node(n).Report(ctx)
 	if err != nil {
@@ -109,9 +113,9 @@ func reportOf(ctx context.Context, dir Directory, n wire.Node) (*wire.NodeReport
 	return &report, nil
 }
 
-// noteUnregistered adds nodes that have replicas but are not in the slot table: those of a new
-// cluster register a little later than it begins. They count as unreachable, and so get the time to
-// do that.
+// noteUnregistered adds the nodes that hold voters but are not in the slot table. This happens in a
+// new cluster, whose nodes register shortly after it is created. Such nodes are treated as
+// unreachable, which gives them ReplaceAfter to register before their replicas are replaced.
 func (ob *observer) noteUnregistered(o *observation, voters []string) {
 	for _, name := range voters {
 		if _, known := o.reports[name]; !known {
@@ -121,7 +125,7 @@ func (ob *observer) noteUnregistered(o *observation, voters []string) {
 	}
 }
 
-// outages remembers since when a check of each node has failed.
+// outages records, for each name, since when a repeated check has been failing.
 type outages struct {
 	mu     sync.Mutex
 	byName map[string]outage
@@ -129,8 +133,8 @@ type outages struct {
 
 type outage struct{ since, checked time.Time }
 
-// maxCheckGap is the longest time between two checks of a node for which it counts as failing in
-// between. A router checks all the time only while its node leads shard 0.
+// maxCheckGap is the longest gap between two failed checks that still counts as one continuous
+// outage. Longer gaps occur because a node checks regularly only while it leads shard 0.
 const maxCheckGap = 30 * time.Second
 
 // note records whether a node is ok at now, and returns for how long it has been failing: at

@@ -13,35 +13,37 @@ import (
 )
 
 const (
-	overviewInterval = time.Second            // between two overviews while the slot table stays
-	overviewFresh    = 500 * time.Millisecond // for so long, all consoles get the same overview
+	overviewInterval = time.Second            // between two overviews while the slot table is unchanged
+	overviewFresh    = 500 * time.Millisecond // how long one overview is reused for all consoles
 )
 
-// Overview is all that the console shows of the cluster.
+// Overview is everything that the console shows about the cluster.
 type Overview struct {
-	Waiting  string              `json:"waiting,omitempty"` // why nothing else is known
+	Waiting  string              `json:"waiting,omitempty"` // if set, it says why all other fields are empty
 	Table    wire.Table          `json:"table"`
 	Nodes    []*diagnosis.Node   `json:"nodes"`
 	Shards   []shardOverview     `json:"shards"`
 	Slots    []slotLoad          `json:"slots,omitempty"`
-	Survival string              `json:"survival"` // which failures the cluster survives, for people
+	Survival string              `json:"survival"` // human-readable summary of the failures that the cluster survives
 	Plan     wire.PlacementPlan  `json:"plan"`
 	Findings []diagnosis.Finding `json:"findings,omitempty"`
 
 	ServesAllKeys bool `json:"serves_all_keys"`
-	// History has the nodes that answer, by name. A router adds itself, with the name "".
+	// History holds the recent metric samples of each reachable node, by node name. A standalone
+	// router adds its own samples under the name "".
 	History map[string][]kv.Sample `json:"history,omitempty"`
 }
 
 type shardOverview struct {
 	Shard  wire.Shard `json:"shard"`
 	Leader string     `json:"leader"`
-	// Replicas are leader, follower, read-replica, not-ready or down, by the name of the node.
+	// Replicas maps a node name to the state of its replica: leader, follower, read-replica,
+	// not-ready or down.
 	Replicas map[string]string `json:"replicas"`
 }
 
-// Overviews makes the overviews that all open consoles and requests for findings share. Without
-// them it makes none.
+// Overviews builds overviews on demand, and shares each of them among all open consoles and
+// requests for findings. It does no work while nobody asks.
 type Overviews struct {
 	dir     Directory
 	status  *Status
@@ -50,7 +52,7 @@ type Overviews struct {
 	routerHistory func() []kv.Sample // nil in a node
 
 	latest await.Shared[*Overview]
-	// Only the request that makes latest uses these.
+	// These fields are used only by the request that is currently computing latest.
 	loads slotLoads
 	ages  diagnosis.Ages
 }
@@ -84,7 +86,8 @@ func (v *Overviews) Findings(ctx context.Context) ([]diagnosis.Finding, error) {
 	return append([]diagnosis.Finding{}, now.Findings...), nil
 }
 
-// overview reports false if ctx, or that of a concurrent call, has ended first.
+// overview returns a recent overview. It reports false if the overview is incomplete because ctx
+// ended, or because the context of the concurrent call that was building it ended.
 func (v *Overviews) overview(ctx context.Context) (*Overview, bool) {
 	now, abandoned := v.latest.Get(ctx, overviewFresh, func() (*Overview, bool) {
 		now := v.makeOverview(ctx)
@@ -132,8 +135,8 @@ func (v *Overviews) history(details []kv.NodeDetails) map[string][]kv.Sample {
 	return all
 }
 
-// setAges says for how long each finding has been true. Nodes know that of their own findings,
-// also for the time in which no console was open.
+// setAges sets how long each finding has existed. Each node tracks the age of its own findings, so
+// those ages also cover the time when no console was open.
 func (v *Overviews) setAges(findings []diagnosis.Finding, details []kv.NodeDetails) {
 	var ids []string
 	for _, f := range findings {
@@ -143,7 +146,8 @@ func (v *Overviews) setAges(findings []diagnosis.Finding, details []kv.NodeDetai
 	seen := v.ages.Seconds()
 	for i := range findings {
 		f := &findings[i]
-		// The shortest time counts: a node that is cut off has missed a leader for longer.
+		// Use the shortest age that any node reports, because a node that is cut off may have been
+		// without a leader for longer than the shard really has.
 		var reported []float64
 		for _, node := range details {
 			if seconds, known := node.FindingSeconds[f.ID]; known {

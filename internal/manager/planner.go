@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/internal/placement"
 )
 
-// Planner says where replicas are, what the balancer is about to change, and what it cannot.
+// Planner reports where the replicas are, what the balancer is about to change, and which changes
+// are blocked.
 type Planner struct {
 	dir      Directory
 	leaders  Leaders
@@ -21,8 +22,9 @@ type Planner struct {
 	node     string
 }
 
-// Plan asks the leader of shard 0 for its plan: it knows for how long nodes are unreachable,
-// and the loads. Without a leader nothing is carried out, and this node makes a plan of its own.
+// Plan asks the leader of shard 0 for its plan, because only that node tracks the loads and how
+// long nodes have been unreachable. If there is no leader or it does not answer, Plan returns a
+// plan computed by this node, which nobody carries out.
 func (p *Planner) Plan(ctx context.Context) wire.PlacementPlan {
 	leader := p.leaders.Find(ctx, 0)
 	at, known := p.dir.Member(leader)
@@ -67,7 +69,7 @@ func (o *observation) describeNode(n placement.Node, routing *kv.Routing) wire.P
 	}
 	for _, shard := range routing.Shards() {
 		leader, led := o.leaders[shard]
-		members := routing.Table.Shards[shard] // they follow a little later
+		members := routing.Table.Shards[shard] // also count members in the slot table, which lags a little behind the shard
 		if !led {
 			members = routing.Members[shard]
 		}

@@ -18,7 +18,8 @@ import (
 const (
 	registerInterval    = 500 * time.Millisecond // between two checks of what is registered
 	nameWarningInterval = time.Minute
-	// how often a node of the same name may fail to answer before it counts as gone
+	// nameAttempts is how many times another node with this node's name must fail to answer before
+	// it counts as gone.
 	nameAttempts = 3
 )
 
@@ -29,18 +30,18 @@ var errNameTaken = errors.New("another node of this name is running")
 type Registrar struct {
 	dir          Directory
 	shards       Shards
-	started      time.Time // tells this process from another with the same disk id
+	started      time.Time // distinguishes this process from another process with the same disk id
 	timeout      time.Duration
 	replaceAfter time.Duration
 	log          *slog.Logger
 }
 
-// NodeLoop registers the local node at shard 0, again whenever its addresses have
-// changed, until ctx ends or the node was removed from the cluster. After an error the node must
-// end: see CheckCopy.
+// NodeLoop registers the local node in the slot table, and registers it again whenever the entry
+// there differs from self. It returns nil when ctx ends or the node has been removed from the
+// cluster. If it returns an error, the node must shut down; see CheckCopy.
 func (r *Registrar) NodeLoop(ctx context.Context, self wire.Node) error {
 	r.dir.SetSelf(self)
-	var taken, warned time.Time // when another node of this name answered last, and was logged
+	var taken, warned time.Time // when another node with this name last answered, and when that was last logged
 	for ; ctx.Err() == nil; await.Sleep(ctx, registerInterval) {
 		// Without the slot table the node cannot tell whether its name is taken.
 		if !r.dir.Await(ctx, func(t *kv.Routing) bool { return t.Table.Version > 0 }) || r.nodeIsRegistered(self) {
@@ -54,8 +55,8 @@ func (r *Registrar) NodeLoop(ctx context.Context, self wire.Node) error {
 		case r.nameIsTaken(ctx, self, nameAttempts):
 			err = errNameTaken
 		case !taken.IsZero() && time.Since(taken) < r.replaceAfter && len(r.dir.Locals()) == 0:
-			// The other node may only be restarting. If this one took its place, its votes would be
-			// missing.
+			// Keep waiting, because the other node may only be restarting. If this node took over
+			// the name, the shards would lose the other node's votes.
 		default:
 			err = r.registerNode(ctx, self)
 		}
@@ -65,7 +66,7 @@ func (r *Registrar) NodeLoop(ctx context.Context, self wire.Node) error {
 				r.logNameTaken(self)
 				warned = taken
 			}
-		case err != nil && wire.AsError(err).Code == wire.CodeConflict: // for good; each attempt costs a log entry
+		case err != nil && wire.AsError(err).Code == wire.CodeConflict: // the refusal is permanent, and every retry would cost a log entry
 			r.log.Error("this node does not belong to the cluster any more, and only passes requests on", "reason", err)
 			return nil
 		case err != nil:
@@ -75,15 +76,16 @@ func (r *Registrar) NodeLoop(ctx context.Context, self wire.Node) error {
 	return nil
 }
 
-// registerNode checks the name again before each attempt. It may wait long for a leader, and the
-// node whose return brings one may have this name.
+// registerNode writes this node's entry to the slot table. It checks again before each attempt that
+// the name is free, because it may wait a long time for shard 0 to get a leader, and the node whose
+// return makes the election possible may be the one that owns the name.
 func (r *Registrar) registerNode(ctx context.Context, self wire.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	isTaken := false
 	err := r.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error {
 		if isTaken = r.nameIsTaken(ctx, self, 1); isTaken || r.CheckCopy(ctx, self) != nil {
-			return nil // the caller finds a copy in its next pass
+			return nil // NodeLoop detects a copied data directory in its next iteration
 		}
 		return to.Admin.ChangeNode(ctx, kv.NodeChange{Kind: store.CommandRegisterNode, Node: store.Node(self)})
 	})
@@ -93,18 +95,20 @@ func (r *Registrar) registerNode(ctx context.Context, self wire.Node) error {
 	return err
 }
 
-// logNameTaken never advises a node with replicas to give them up: a shard may need their votes.
+// logNameTaken logs that another node uses this node's name. If this node has replicas, the message
+// does not advise discarding its data, because a shard may need their votes.
 func (r *Registrar) logNameTaken(self wire.Node) {
 	other, _ := r.dir.Routing().Node(self.Name)
 	advice := "another node of this name is running, so this one gets no data: give it another --name, and an empty data directory"
 	if len(r.dir.Locals()) > 0 {
-		advice = "another node of this name has taken the place of this one: if that is a mistake, stop the other; keep this data directory until 'kvorum cluster status' shows all replicas up"
+		advice = "another node of this name has taken the place of this one: if that is a mistake, stop the other node; keep this data directory until 'kvorum cluster status' shows all replicas up"
 	}
 	r.log.Error(advice, "name", self.Name, "other", other.PeerAddress)
 }
 
-// CheckCopy returns an error if another process runs with a copy of this node's data directory: at
-// the address where the cluster last knew the node. Both would vote with the same id.
+// CheckCopy returns an error if another process with a copy of this node's data directory answers
+// at the address that the slot table has for this node. The two processes would vote under the same
+// Raft ids.
 func (r *Registrar) CheckCopy(ctx context.Context, self wire.Node) error {
 	return r.checkCopy(ctx, self, 1)
 }
@@ -115,27 +119,27 @@ func (r *Registrar) checkCopy(ctx context.Context, self wire.Node, attempts int)
 		return nil
 	}
 	report := r.reportAtRegisteredAddress(ctx, n, attempts)
-	if report == nil || report.Started.Equal(r.started) { // it has moved, or the old address leads here, too
+	if report == nil || report.Started.Equal(r.started) { // this node has moved, or the old address also leads to this process
 		return nil
 	}
-	return fmt.Errorf("node %s runs already at %s, with the same data: this data directory is a copy, or that one is; keep the directory that was in use last, and delete the other", self.Name, n.PeerAddress)
+	return fmt.Errorf("node %s runs already at %s, with the same data: this data directory is a copy of that process's directory, or the other way round; keep the directory that was in use last, and delete the other", self.Name, n.PeerAddress)
 }
 
-// nameIsTaken reports whether another node of the same name, one with another disk, answers in one
-// of some attempts.
+// nameIsTaken reports whether a different node, with the same name but another disk id, answers
+// within the given number of attempts.
 func (r *Registrar) nameIsTaken(ctx context.Context, self wire.Node, attempts int) bool {
 	n, known := r.dir.Routing().Node(self.Name)
 	if !known || n.Disk == self.Disk {
 		return false
 	}
-	if n.PeerAddress == self.PeerAddress { // this one is there now
+	if n.PeerAddress == self.PeerAddress { // this node now occupies that address, so the other node cannot be there
 		return false
 	}
 	return r.reportAtRegisteredAddress(ctx, n, attempts) != nil
 }
 
-// reportAtRegisteredAddress is the report of a node at its address in the slot table; nil if there
-// is none with its disk in some attempts.
+// reportAtRegisteredAddress requests a report from the address that the slot table has for n. It
+// returns nil if no node with n's disk id answers within the given number of attempts.
 func (r *Registrar) reportAtRegisteredAddress(ctx context.Context, n wire.Node, attempts int) *wire.NodeReport {
 	for attempt := range attempts {
 		if attempt > 0 {
@@ -153,12 +157,12 @@ func (r *Registrar) reportAtRegisteredAddress(ctx context.Context, n wire.Node, 
 
 func (r *Registrar) nodeIsRegistered(self wire.Node) bool {
 	n, _ := r.dir.Routing().Node(self.Name)
-	n.Draining = self.Draining // the cluster decides about it
+	n.Draining = self.Draining // ignore Draining, which is set by the cluster and not by the node
 	return n == self
 }
 
-// shardLoop registers the addresses of a shard's replicas at shard 0 whenever they have
-// changed and a local replica leads that shard.
+// shardLoop keeps the members and addresses in the slot table up to date for every shard that a
+// local replica leads.
 func (r *Registrar) shardLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, local := range r.dir.Locals() {
@@ -173,15 +177,16 @@ func (r *Registrar) shardLoop(ctx context.Context) {
 	}
 }
 
-// shardIsRegistered reports whether the table has the members that the replica was configured with.
-// Without a table it reports false: registering again does no harm.
+// shardIsRegistered reports whether the slot table lists the shard's members as the local replica
+// knows them. If no table is available yet, it reports false, because registering again does no
+// harm.
 func (r *Registrar) shardIsRegistered(local kv.Target) bool {
 	byID := func(a, b wire.Member) int { return strings.Compare(a.ID, b.ID) }
 	if r.dir.Routing().Table.Version == 0 {
 		return false
 	}
 	if slices.ContainsFunc(local.Local.Members(), func(m wire.Member) bool { return m.PeerAddress == "" }) {
-		return true // the address of a new node is not known here yet
+		return true // postpone registering until this node has learned the new member's address
 	}
 	there := slices.SortedFunc(slices.Values(r.dir.Routing().Table.Shards[local.Shard]), byID)
 	return slices.Equal(there, slices.SortedFunc(slices.Values(local.Local.Members()), byID))

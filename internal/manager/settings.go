@@ -17,8 +17,9 @@ type SettingsAdmin struct {
 	timeout time.Duration
 }
 
-// Change returns the new settings, and does not wait for replicas and leaders to move. It fails
-// with CodeInvalidRequest for an impossible value, and with CodeConflict for a zone without nodes.
+// Change applies a change and returns the new settings. It does not wait for replicas and leaders
+// to move. It fails with CodeInvalidRequest for an invalid value, and with CodeConflict if the
+// leader zone has no voting node.
 func (a *SettingsAdmin) Change(ctx context.Context, change wire.SettingsChange) (now wire.Settings, err error) {
 	if change == (wire.SettingsChange{}) {
 		return now, wire.Invalid(`name a setting to change, as in {"replicas":5}`)
@@ -32,7 +33,7 @@ func (a *SettingsAdmin) Change(ctx context.Context, change wire.SettingsChange) 
 		now, err = to.Admin.ChangeSettings(ctx, change)
 		return err
 	})
-	if err == nil { // the caller may ask this node for the plan next
+	if err == nil { // wait for the local table, because the caller may ask this node for the plan next
 		a.dir.Await(ctx, func(t *kv.Routing) bool { return t.Table.Settings == now })
 	}
 	return now, kv.FinalError(err)

@@ -41,7 +41,8 @@ func joinNumbers(shards []wire.Shard) string {
 	return text
 }
 
-// TransferLeader hands a shard's leadership to a node; with "", the leader chooses one.
+// TransferLeader hands a shard's leadership to a node. If node is "", the current leader chooses
+// its successor.
 func (a *ShardAdmin) TransferLeader(ctx context.Context, shard wire.Shard, node string) (reply wire.TransferReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -90,8 +91,9 @@ func (a *ShardAdmin) Snapshot(ctx context.Context, shard wire.Shard) (wire.Snaps
 	return reply, nil
 }
 
-// noSnapshot is the error when no replica reported a snapshot. It is not applied only if each of
-// them refused or was not sent the request.
+// noSnapshot returns the error for the case that no replica confirmed a snapshot. Its outcome is
+// "not applied" only if every replica refused the request or never received it. Otherwise the
+// outcome is unknown.
 func noSnapshot(shard wire.Shard, errs []error) error {
 	for _, err := range errs {
 		if wire.AsError(kv.FinalError(err)).Outcome() == wire.Unknown {
@@ -101,8 +103,8 @@ func noSnapshot(shard wire.Shard, errs []error) error {
 	return wire.Errorf(wire.CodeUnreachable, "no replica of shard %d took a snapshot: %v", shard, errs[0])
 }
 
-// StartSplit records a split in the slot table, with the places from PlanSplit. It does not wait
-// for the split to be carried out.
+// StartSplit records a split in the slot table. leaving holds the buckets for the new shard, as
+// returned by PlanSplit. StartSplit does not wait for the split to be carried out.
 func (a *ShardAdmin) StartSplit(ctx context.Context, shard wire.Shard, leaving store.PlaceSet) (wire.SplitReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -110,7 +112,8 @@ func (a *ShardAdmin) StartSplit(ctx context.Context, shard wire.Shard, leaving s
 	return wire.SplitReply{Shard: shard, NewShard: split.NewShard, Slots: kv.SlotsIn(leaving)}, err
 }
 
-// divideFor says what would leave a shard in an automatic split. It fails like PlanSplit.
+// divideFor chooses the buckets that move to the new shard in an automatic split. It returns the
+// same errors as PlanSplit.
 func (a *ShardAdmin) divideFor(ctx context.Context, wanted placement.Split) (store.Split, error) {
 	by := wire.BySize
 	if wanted.ByLoad {
@@ -120,8 +123,9 @@ func (a *ShardAdmin) divideFor(ctx context.Context, wanted placement.Split) (sto
 	return store.Split{Parent: wanted.Shard, Places: leaving}, err
 }
 
-// PlanSplit returns the places that would leave a shard. It fails with CodeConflict if the shard
-// cannot split now, or if a split by size or load would not help. It changes nothing.
+// PlanSplit returns the buckets that a split would move to the new shard, without changing
+// anything. It fails with CodeConflict if the shard cannot be split now, or if a split by size or
+// load would not help.
 func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.SplitBy) (store.PlaceSet, error) {
 	table := a.dir.Routing().Table
 	all := kv.PlacesIn(&table)
@@ -146,10 +150,10 @@ func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.Sp
 	return leaving, nil
 }
 
-// loadSampleTime is for how long the requests of a shard are counted.
+// loadSampleTime is how long the requests to a shard are counted before a split by load.
 const loadSampleTime = time.Second
 
-// weigh finds out where the data or the load of a shard is.
+// weigh measures how the data or the load of a shard is distributed over its buckets.
 func (a *ShardAdmin) weigh(ctx context.Context, shard wire.Shard, by wire.SplitBy) (sizes kv.Weights, err error) {
 	if by == wire.ByLoad {
 		return a.loads(ctx, shard)

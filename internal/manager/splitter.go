@@ -14,17 +14,18 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// splitter carries out the splits that are planned in the slot table. Each step can be repeated, so
-// a new leader of shard 0 goes on where the old one stopped.
+// splitter carries out the splits that are planned in the slot table. Every step is idempotent, so
+// a new leader of shard 0 continues where the old leader stopped.
 type splitter struct {
 	dir     Directory
 	shards  Shards
-	timeout time.Duration // of one step
+	timeout time.Duration // for one step
 	log     *slog.Logger
 }
 
-// The time between two attempts at the next steps of splits. It doubles while none goes
-// on: a split may wait for a node for minutes, and each attempt calls several nodes.
+// Bounds of the pause between two attempts to advance the splits. The pause doubles as long as no
+// split makes progress, because a split may wait minutes for a node, and every attempt calls
+// several nodes.
 const (
 	firstSplitPause = 20 * time.Millisecond
 	lastSplitPause  = 320 * time.Millisecond
@@ -53,7 +54,8 @@ func (sp *splitter) run(ctx context.Context) {
 	}
 }
 
-// awaitOtherSplits reports whether the splits in the slot table change within the time.
+// awaitOtherSplits waits until the list of splits in the slot table differs from known, or until
+// the duration within has passed. It reports whether the list changed.
 func awaitOtherSplits(ctx context.Context, shard0 kv.Target, known []store.Split, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -62,12 +64,13 @@ func awaitOtherSplits(ctx context.Context, shard0 kv.Target, known []store.Split
 		return !slices.Equal(table.Splits, known)
 	})
 	if err != nil {
-		<-ctx.Done() // a replica that closes fails at once, which would make a busy loop
+		<-ctx.Done() // WaitView fails immediately on a closing replica, so wait here to avoid a busy loop
 	}
 	return err == nil
 }
 
-// advanceSplits takes the next step of each split that can take one. At most one begins.
+// advanceSplits takes the next step of every split that is able to proceed. At most one planned
+// split is started per call.
 func (sp *splitter) advanceSplits(ctx context.Context, table store.Table) {
 	mayBegin := sp.haveSettled(ctx, table)
 	for _, split := range table.Splits {
@@ -75,25 +78,27 @@ func (sp *splitter) advanceSplits(ctx context.Context, table store.Table) {
 			continue
 		}
 		if err := sp.advanceSplit(ctx, table, split); err != nil {
-			sp.log.Debug("the split does not go on yet", "shard", split.Parent, "new_shard", split.NewShard, "error", err)
+			sp.log.Debug("the split cannot continue yet", "shard", split.Parent, "new_shard", split.NewShard, "error", err)
 		} else if split.State == store.SplitPlanned {
 			mayBegin = false
 		}
 	}
 }
 
-// waitsForShard0 reports whether shard 0 has yet to execute a split that was planned earlier. Its
-// epoch follows the slot table. If the later split came first, shard 0 would answer for keys with a
-// higher epoch than the new shard that gets them afterwards.
+// waitsForShard0 reports whether split has to wait for an earlier split of shard 0 that is not
+// executed yet. The epoch of shard 0 follows the slot table. If the later split ran first, shard 0
+// would answer for its keys with a higher epoch than the new shard that receives them afterwards,
+// so the epoch for those keys would go backwards.
 func waitsForShard0(split store.Split, all []store.Split) bool {
 	return slices.ContainsFunc(all, func(s store.Split) bool {
 		return s.Parent == 0 && s.State == store.SplitPlanned && s.Epoch < split.Epoch
 	})
 }
 
-// haveSettled reports whether each new shard has a leader, and its replicas that answer have a
-// snapshot. The next split begins only then: keys take no writes until their new shard has a
-// leader, and first snapshots and new shards that start at the same time would delay that.
+// haveSettled reports whether the new shard of every split in progress has a leader, and all its
+// reachable replicas have a snapshot of their own. The next split starts only then. Keys cannot be
+// written until their new shard has a leader, and that election would be delayed if other new
+// shards were starting or writing their first snapshots at the same time.
 func (sp *splitter) haveSettled(ctx context.Context, table store.Table) bool {
 	ctx, cancel := context.WithTimeout(ctx, sp.timeout)
 	defer cancel()
@@ -129,9 +134,10 @@ func (sp *splitter) replicasOf(ctx context.Context, table store.Table, shard wir
 }
 
 // mayReleaseSnapshot reports whether the replicas of a new shard no longer need the split snapshot
-// that its parent keeps: each voter of its committed configuration has a snapshot. One that does
-// not answer may need the split snapshot. A learner gets its data from the leader, and may wait for
-// the end of the split.
+// that the old shard keeps. That is the case when every voter in the new shard's committed
+// configuration has a snapshot of its own. A voter that does not answer is assumed to still need
+// the split snapshot. Learners are ignored, because a learner gets its data from the leader and may
+// itself be waiting for the split to finish.
 func mayReleaseSnapshot(replicas []*wire.NodeStatus) bool {
 	var leader *wire.NodeStatus
 	for _, s := range replicas {
@@ -156,17 +162,19 @@ func mayReleaseSnapshot(replicas []*wire.NodeStatus) bool {
 // prepareTimeout is how long one node may take to prepare its replica.
 const prepareTimeout = 3 * time.Second
 
-// prepareSplit has the nodes of a shard prepare their replicas of the new one, so that its keys
-// are without a leader for as short as possible. It fails if a majority could not.
+// prepareSplit asks the nodes of the old shard to prepare their replicas of the new shard, so that
+// the moved keys are without a leader as briefly as possible. It fails unless a majority of the
+// nodes is prepared.
 func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, split store.Split) error {
 	defer sp.prepareReadReplicas(ctx, split)()
 	ready, err := sp.prepareReplicas(ctx, members, split)
 	if err != nil {
 		return err
 	}
-	// The second round catches up with the writes during the first, which may take long. A node
-	// that has just answered is waited for: unprepared, it would stop applying entries for that
-	// time.
+	// Prepare twice: the first round can take long, and the second catches up with the writes made
+	// in the meantime. Wait for every node that has just answered, because an unprepared replica
+	// would have to do this work when it applies the split entry, and could apply no other entries
+	// during that time.
 	ctx, cancel := context.WithTimeout(ctx, sp.timeout/3)
 	defer cancel()
 	for range 2 {
@@ -179,8 +187,9 @@ func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, sp
 	return nil
 }
 
-// prepareReadReplicas has them divide their slots while the voters do, or their reads would wait
-// for that later. No split waits for a read replica: stop ends the calls, but not their work.
+// prepareReadReplicas asks the read replicas to divide their slots while the voters do the same.
+// Otherwise their reads would have to wait for that work later. A split never waits for a read
+// replica: stop cancels the calls, but the read replicas continue their work.
 func (sp *splitter) prepareReadReplicas(ctx context.Context, split store.Split) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
@@ -190,9 +199,10 @@ func (sp *splitter) prepareReadReplicas(ctx context.Context, split store.Split) 
 	return func() { cancel(); calls.Wait() }
 }
 
-// prepareReplicas returns the members whose nodes have made the files of the new replica.
+// prepareReplicas asks each member's node to create the files of its replica of the new shard, and
+// returns the members that did. It fails unless they are a majority.
 func (sp *splitter) prepareReplicas(ctx context.Context, members []store.Member, split store.Split) (ready []store.Member, err error) {
-	// An unreachable node must leave time for the split itself.
+	// Use only a part of the timeout, so that an unreachable node leaves time for the split itself.
 	ctx, cancel := context.WithTimeout(ctx, min(prepareTimeout, sp.timeout/3))
 	defer cancel()
 	parent := split.Parent
@@ -212,8 +222,9 @@ func (sp *splitter) prepareReplicas(ctx context.Context, members []store.Member,
 	return ready, nil
 }
 
-// hasSplit reports whether the old shard has executed a split whose reply was lost. Then there is
-// no way back, and its nodes may have other replicas by now, which they cannot prepare.
+// hasSplit reports whether the old shard has already executed the split, which happens if the reply
+// to an earlier attempt was lost. The split must then be completed even if preparing it fails.
+// Preparing can fail at that point because the nodes may have different replicas by now.
 func (sp *splitter) hasSplit(ctx context.Context, table store.Table, split store.Split) bool {
 	ctx, cancel := context.WithTimeout(ctx, sp.timeout/3)
 	defer cancel()
@@ -246,11 +257,11 @@ func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split s
 	if _, err := changeSplit(ctx, sp.shards, 0, store.CommandAdvanceSplit, next); err != nil {
 		return err
 	}
-	sp.log.Info("a split goes on", "shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Places)), "state", next.State)
+	sp.log.Info("a split has reached its next state", "shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Places)), "state", next.State)
 	return nil
 }
 
-// changeSplit has a shard's leader carry out a command of a split.
+// changeSplit sends one of the commands that make up a split to the leader of a shard.
 func changeSplit(ctx context.Context, shards Shards, shard wire.Shard, kind store.CommandKind, split store.Split) (changed store.Split, err error) {
 	err = shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		changed, err = to.Admin.ChangeSplit(ctx, kind, split)

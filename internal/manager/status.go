@@ -13,14 +13,15 @@ import (
 // statusTimeout is how long Status.Cluster waits for each replica.
 const statusTimeout = time.Second
 
-// Status collects what nodes and replicas say of themselves.
+// Status collects the status reports of nodes and replicas.
 type Status struct {
 	dir   Directory
-	local *Agent // nil: a standalone router
+	local *Agent // nil in a standalone router
 }
 
-// Cluster returns the slot table, and the status of every node and replica or why it has none. It
-// fails with CodeNotReady at a node that belongs to no cluster yet.
+// Cluster returns the slot table and, for every node and replica, either its status or the error
+// that occurred in fetching it. It fails with CodeNotReady on a node that does not belong to a
+// cluster yet.
 func (s *Status) Cluster(ctx context.Context) (wire.ClusterStatus, error) {
 	routing := s.dir.Routing()
 	if s.local != nil && routing.Table.Version == 0 {
@@ -61,8 +62,9 @@ func (s *Status) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 	return state
 }
 
-// Shard calls all replicas of a shard. If its leader names others than this router knew, it
-// calls those: the router may have heard of them from a replica that was out of date.
+// Shard fetches the status of all replicas of a shard. If the leader reports different members than
+// this router knew, Shard repeats the calls with those members, because the router's list may have
+// come from an outdated replica.
 func (s *Status) Shard(ctx context.Context, shard wire.Shard) wire.ShardStatus {
 	status := s.statusOfKnownReplicas(ctx, shard)
 	for _, replica := range status.Replicas {
@@ -74,14 +76,15 @@ func (s *Status) Shard(ctx context.Context, shard wire.Shard) wire.ShardStatus {
 	return status
 }
 
-// hasMembers reports whether a status is about the nodes of these members, and no others.
+// hasMembers reports whether status covers exactly the given members.
 func hasMembers(status wire.ShardStatus, members []wire.Member) bool {
 	return len(status.Replicas) == len(members) && !slices.ContainsFunc(members, func(m wire.Member) bool {
 		return !slices.ContainsFunc(status.Replicas, func(r wire.ReplicaStatus) bool { return r.ID == m.ID })
 	})
 }
 
-// statusOfKnownReplicas calls them at once. The leader is the one with the highest term.
+// statusOfKnownReplicas concurrently fetches the status of the replicas that this router knows. If
+// several replicas claim to be the leader, the one with the highest term is reported.
 func (s *Status) statusOfKnownReplicas(ctx context.Context, shard wire.Shard) wire.ShardStatus {
 	routing := s.dir.Routing()
 	voters, readers := routing.Members[shard], routing.Table.ReadReplicas[shard]
@@ -113,7 +116,7 @@ func (s *Status) statusOfKnownReplicas(ctx context.Context, shard wire.Shard) wi
 	return status
 }
 
-// PublicTable is the slot table without what is for nodes only.
+// PublicTable returns the slot table without the tokens, which only nodes and routers may see.
 func (s *Status) PublicTable() wire.Table {
 	table := s.dir.Routing().Table
 	table.Tokens = nil

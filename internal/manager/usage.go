@@ -21,20 +21,21 @@ const (
 // Usage says how much memory the keys with a prefix take.
 type Usage struct {
 	keyGroup
-	Complete bool       `json:"complete"` // false: the time was up, and there are more keys
+	Complete bool       `json:"complete"` // false if time ran out before all keys were counted
 	Largest  []keyGroup `json:"largest"`  // at most maxUsageGroups, the largest first
-	open     keyGroup   // of the latest key; keys come in order, so those of a group are adjacent
+	open     keyGroup   // the group being counted; keys arrive sorted, so the keys of a group are adjacent
 }
 
-// keyGroup is the keys that are the same up to the next separator, such as "user:".
+// keyGroup counts the keys that share a prefix up to and including the next separator, such as
+// "user:".
 type keyGroup struct {
 	Prefix []byte `json:"prefix_base64"`
 	Keys   int64  `json:"keys"`
 	Bytes  int64  `json:"bytes"` // as the memory quota counts them
 }
 
-// CountUsage counts the keys with a prefix, for at most half of timeout. It costs as much as a
-// listing of them, and fails like one.
+// CountUsage counts the keys with a prefix, and stops after half of timeout. It costs as much as
+// listing those keys, and returns the same errors as a listing.
 func CountUsage(ctx context.Context, service kv.Service, prefix []byte, timeout time.Duration) (Usage, error) {
 	u := Usage{keyGroup: keyGroup{Prefix: prefix}, Largest: []keyGroup{}}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -2,8 +2,9 @@ package membership
 
 import "net"
 
-// WithHost returns an address of a node as others can dial it: a listener on all interfaces has no
-// host that others could use, so it gets the given one.
+// WithHost turns a listen address into an address that other nodes can dial. If address has no
+// host, or a wildcard such as 0.0.0.0, its host is replaced by host. Any other address is returned
+// unchanged.
 func WithHost(address, host string) string {
 	own, port, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(own); err == nil && host != "" && (own == "" || ip != nil && ip.IsUnspecified()) {

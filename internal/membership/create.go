@@ -11,23 +11,25 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// InitResult is what the proposer says to a request for a cluster.
+// InitResult is the proposer's reply to a request to create the cluster. The proposer is the node
+// at the first address of Config.Join.
 type InitResult struct {
-	ID      string `json:"id,omitempty"`      // of the cluster; "" if there is none
-	Created bool   `json:"created"`           // by this request
-	Refusal string `json:"refusal,omitempty"` // why there is none
+	ID      string `json:"id,omitempty"`      // the cluster's id; "" if no cluster exists
+	Created bool   `json:"created"`           // whether this request created the cluster
+	Refusal string `json:"refusal,omitempty"` // why no cluster was created
 }
 
-// initTimeout allows for the proposer's three rounds of messages, and for its disk.
+// initTimeout leaves time for the proposer's three rounds of messages and for its disk writes.
 const initTimeout = 5 * callTimeout
 
 var errNotAccepted = errors.New("not all nodes have accepted the cluster")
 
-// Init creates a cluster if all nodes of Config.Join answer and none belongs to one. If there is a
-// cluster already, it returns that. It may be called at any node, again, and concurrently.
+// Init creates a cluster if all nodes of Config.Join answer and none of them belongs to a cluster.
+// If a cluster already exists, Init returns that cluster. It may be called on any node, repeatedly
+// and concurrently.
 //
-// An error has wire.CodeNotReady if this call has created nothing and never will. Otherwise it has
-// wire.CodeUnknownOutcome.
+// An error has the code wire.CodeNotReady if this call has not created a cluster and never will.
+// Any other error has the code wire.CodeUnknownOutcome.
 func (m *Member) Init(ctx context.Context) (wire.InitReply, error) {
 	result, nodes := m.survey(ctx)
 	if nodes != nil {
@@ -44,8 +46,8 @@ func (m *Member) Init(ctx context.Context) (wire.InitReply, error) {
 	return wire.InitReply{Cluster: m.cfg.Cluster, ID: result.ID, Created: result.Created}, nil
 }
 
-// initAsProposer is the part of Init at the first node of Config.Join. The request may be old, so
-// the node asks all others itself.
+// initAsProposer is the part of Init that runs on the first node of Config.Join. The request may
+// have been delayed, so the proposer checks the state of all nodes again itself.
 func (m *Member) initAsProposer(ctx context.Context) (InitResult, error) {
 	select {
 	case m.proposing <- struct{}{}:
@@ -68,13 +70,15 @@ func (m *Member) initAsProposer(ctx context.Context) (InitResult, error) {
 	return InitResult{ID: plan.ID, Created: created}, err
 }
 
-// survey returns the nodes that may create a cluster now. If there are none, the result says why.
+// survey probes all nodes of Config.Join, and returns them if they may create a cluster now.
+// Otherwise it returns no nodes, and the result holds either the id of the existing cluster or the
+// reason for the refusal.
 func (m *Member) survey(ctx context.Context) (InitResult, []Node) {
 	if plan, created := m.Plan(); created {
 		return InitResult{ID: plan.ID}, nil
 	}
 	if len(m.cfg.Join) == 0 {
-		return InitResult{Refusal: "a node without --join creates its cluster by itself"}, nil
+		return InitResult{Refusal: "a node without --join creates its cluster automatically"}, nil
 	}
 	next := decide(m.record(), m.probeAll(ctx))
 	if next.adopt != nil {
@@ -86,8 +90,8 @@ func (m *Member) survey(ctx context.Context) (InitResult, []Node) {
 	return InitResult{Refusal: next.wait}, next.founders
 }
 
-// create has all nodes accept a plan, and then creates its cluster. After an error it can be called
-// again: it goes on with the same plan while the nodes are the same.
+// create asks all nodes to accept a plan, and then marks the plan's cluster as created. It can be
+// called again after an error, and reuses the same plan as long as the nodes are the same.
 func (m *Member) create(ctx context.Context, nodes []Node) error {
 	plan := newPlan(raftstore.NewID(), m.cfg.Settings, nodes)
 	if r := m.record(); r.Plan != nil && slices.Equal(r.Plan.Nodes, nodes) {
@@ -103,7 +107,7 @@ func (m *Member) create(ctx context.Context, nodes []Node) error {
 		return err
 	}
 	m.cfg.Logger.Info("created a cluster", "cluster", m.cfg.Cluster, "id", plan.ID, "nodes", len(nodes), "shards", plan.ShardCount)
-	_ = m.proposeToAll(ctx, Proposal{Plan: plan, Created: true}) // those that miss it ask
+	_ = m.proposeToAll(ctx, Proposal{Plan: plan, Created: true}) // a node that misses this message finds out when it next probes
 	return nil
 }
 

@@ -9,27 +9,28 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// answer is what the node at an address said, or why it did not.
+// answer is the result of probing one address: the Info of the node there, or an error.
 type answer struct {
 	address string
 	info    Info
 	err     error
 }
 
-// step is what a node does next on its way into a cluster.
+// step is the next action of a node that does not belong to a cluster yet.
 type step struct {
-	adopt    *Plan  // this cluster exists, and the node belongs to it
-	founders []Node // these may create a cluster if they are told to; the first one proposes it
-	forget   bool   // the accepted plan can never be completed
+	adopt    *Plan  // join this existing cluster
+	founders []Node // these nodes can create a cluster on request; the first is the proposer
+	forget   bool   // discard the accepted plan, because it can never be completed
 	wait     string // why there is nothing to do yet
 }
 
-// decide is the whole protocol of one node: from its record and what the nodes at the addresses of
-// --join said, to the next step. See README.md.
+// decide computes a node's next step from its own record and from the answers of the nodes at the
+// addresses of --join. It contains all decisions of the protocol that README.md describes.
 func decide(self record, answers []answer) step {
 	if plan, wait := createdCluster(answers); plan != nil || wait != "" {
 		if plan != nil && self.Plan != nil && self.Plan.ID != plan.ID && !plan.hasDisk(self.Disk) && isPromised(self, answers) {
-			// That node may still create a cluster which needs this one.
+			// The proposer of the accepted plan may still create its cluster, which would need this
+			// node.
 			return step{wait: fmt.Sprintf("a cluster is there, but this node has promised to join another one, of node %s: correct --join", self.Plan.Nodes[0].Name)}
 		}
 		return step{adopt: plan, wait: wait}
@@ -58,8 +59,8 @@ func decide(self record, answers []answer) step {
 	return next
 }
 
-// createdCluster returns the cluster that the nodes belong to, nil if there is none. If they belong
-// to different ones it returns why this node can't join.
+// createdCluster returns the cluster that the answering nodes belong to, or nil if there is none.
+// If they belong to different clusters, it returns nil and the reason why this node cannot join.
 func createdCluster(answers []answer) (plan *Plan, wait string) {
 	var at string
 	for _, a := range answers {
@@ -74,14 +75,15 @@ func createdCluster(answers []answer) (plan *Plan, wait string) {
 	return plan, ""
 }
 
-// isPromised reports whether another node has proposed the plan of self, answers, and may still
-// complete that plan.
+// isPromised reports whether this node has accepted the plan of another node that is still
+// reachable and may still complete the plan.
 func isPromised(self record, answers []answer) bool {
 	proposer := self.Plan.Nodes[0].Disk
 	return proposer != self.Disk && slices.ContainsFunc(answers, func(a answer) bool { return a.err == nil && a.info.Disk == proposer && !a.info.Created })
 }
 
-// disagreement says why the nodes cannot form one cluster: somebody has to correct their flags.
+// disagreement returns a message if conflicting flags keep the nodes from forming one cluster, and
+// "" otherwise.
 func disagreement(answers []answer) string {
 	byDisk, byName := map[string]string{}, map[string]string{}
 	for _, a := range answers {
@@ -105,7 +107,8 @@ func disagreement(answers []answer) string {
 	return ""
 }
 
-// flags leaves out IdempotencyBytes, whose default depends on the memory of a node.
+// flags formats the settings as the command-line flags that must be equal on all nodes. It omits
+// IdempotencyBytes, whose default depends on each node's memory.
 func (s Settings) flags() string {
 	return fmt.Sprintf("--shards=%d --replicas=%d --slot-function=%s", s.ShardCount, cmp.Or(s.Replicas, store.DefaultReplicas), s.SlotFunction)
 }

@@ -20,10 +20,11 @@ const (
 	pathInit    = "/v1/node/init"
 )
 
-// maxBody bounds requests and replies, in bytes: a plan with 10,000 nodes is smaller.
+// maxBody limits the size of requests and replies, in bytes. It is large enough for a plan with
+// 10,000 nodes.
 const maxBody = 4 << 20
 
-// peerNetwork is the Network of the peer protocol.
+// peerNetwork implements Network with HTTP over the peer protocol.
 type peerNetwork struct{ client *http.Client }
 
 // NewNetwork returns a Network that speaks the peer protocol as self.
@@ -74,7 +75,8 @@ func (n peerNetwork) call(ctx context.Context, address, method, path string, in,
 	return json.Unmarshal(text, out)
 }
 
-// withoutURL removes what http.Client adds in front: the caller knows the address.
+// withoutURL removes the method and URL that http.Client puts in front of an error message, because
+// the caller already knows the address.
 func withoutURL(err error) error {
 	if inner := errors.Unwrap(err); inner != nil {
 		return inner
@@ -82,7 +84,7 @@ func withoutURL(err error) error {
 	return err
 }
 
-// Handler serves what other nodes ask a node that is joining; all other requests go to next.
+// Handler serves the membership requests of other nodes, and passes all other requests to next.
 func (m *Member) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		switch {

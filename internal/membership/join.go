@@ -10,7 +10,9 @@ import (
 	"time"
 )
 
-// missedBy says why this node must not create or join a cluster; "" if no other cluster knows it.
+// missedBy returns a message if a cluster other than clusterID is trying to reach replicas on this
+// node, and "" otherwise. In that case this node has lost its data and must not create or join a
+// different cluster.
 func (m *Member) missedBy(clusterID string) string {
 	if m.cfg.MissedBy == nil {
 		return ""
@@ -26,17 +28,18 @@ const (
 	callTimeout = time.Second
 	firstPause  = 50 * time.Millisecond
 	lastPause   = time.Second
-	// Each waiting node calls all of --join, each time with a new handshake. With a longer list it
-	// pauses longer, or the calls of many nodes would keep them from answering in time.
+	// A waiting node calls every address of --join in each round, with a new handshake each time.
+	// It therefore pauses once for every callsInAPause addresses. Otherwise many waiting nodes
+	// would overload each other and fail to answer in time.
 	callsInAPause = 3
-	// between two lines in the log about what the node waits for
+	// noticeInterval is the time between two log messages about what the node is waiting for.
 	noticeInterval = 30 * time.Second
 )
 
-// Join returns the node's cluster as it was created. It waits until there is one, or until ctx
-// ends.
+// Join waits until the node belongs to a cluster, or until ctx ends. It returns the plan with which
+// the cluster was created.
 func (m *Member) Join(ctx context.Context) (Plan, error) {
-	pause, notice := firstPause, time.Now().Add(time.Second) // nodes that start together meet before
+	pause, notice := firstPause, time.Now().Add(time.Second) // nodes that start together find each other before the first log message
 	for {
 		if r := m.record(); r.Created {
 			return *r.Plan, nil
@@ -53,7 +56,7 @@ func (m *Member) Join(ctx context.Context) (Plan, error) {
 			m.cfg.Logger.Info("waiting for a cluster", "reason", wait)
 		}
 		select {
-		case <-m.news: // another node has told it, or it has itself taken a step
+		case <-m.news: // the record was changed, by another node's proposal or by advance
 		case <-time.After(pause * time.Duration(max(1, len(m.cfg.Join)/callsInAPause))):
 			pause = min(2*pause, lastPause)
 		case <-ctx.Done():
@@ -62,7 +65,7 @@ func (m *Member) Join(ctx context.Context) (Plan, error) {
 	}
 }
 
-// Waiting says what Join waits for; "" if it does not.
+// Waiting says what Join is waiting for. It returns "" once the node belongs to a cluster.
 func (m *Member) Waiting() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -79,12 +82,13 @@ func (m *Member) Waiting() string {
 func (m *Member) advance(ctx context.Context) (wait string, err error) {
 	if len(m.cfg.Join) == 0 {
 		self := m.Info()
-		hostname, _ := os.Hostname() // without a name the addresses stay as they are
+		hostname, _ := os.Hostname() // if the host name is unknown, WithHost leaves the addresses unchanged
 		return "", m.create(ctx, []Node{{Name: self.Name, Disk: self.Disk, Zone: self.Zone, PeerAddress: WithHost(m.cfg.PeerAddress, hostname), APIAddress: WithHost(self.APIAddress, hostname)}})
 	}
 	before := m.record()
 	next := decide(before, m.probeAll(ctx))
-	// Another node may have proposed something in the meantime.
+	// Apply the step only if the record has not changed, because another node may have sent a
+	// proposal during the probes.
 	unchanged := func(r *record) bool { return r.Plan == before.Plan && r.Created == before.Created }
 	switch {
 	case next.adopt != nil:
@@ -113,12 +117,14 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 	return cmp.Or(m.missedBy(""), next.wait), nil
 }
 
-// OwnAddress asks all addresses of Config.Join who is there, and returns the first that leads to
-// this node; "" if none does, or if it did not answer in time. It logs an error for those that
-// belong to another cluster: the node was probably started once without Join.
+// OwnAddress probes the addresses of Config.Join and returns the first one that leads to this node.
+// It returns "" if there is none, or if this node did not answer in time. It logs an error for each
+// node that belongs to a different cluster, which usually means that this node was once started
+// without --join.
 func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	plan, _ := m.Plan()
-	// Mostly it is the address in the plan. Then the node need not wait for others that are down.
+	// Try the address in the plan first. It is usually the right one, and then there is no need to
+	// wait for other nodes that are down.
 	if first, _ := plan.node(m.cfg.Name); slices.Contains(m.cfg.Join, first.PeerAddress) && m.probe(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
 		return first.PeerAddress
 	}

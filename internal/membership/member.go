@@ -14,20 +14,21 @@ import (
 // Config describes a node that is about to join a cluster, or that belongs to one.
 type Config struct {
 	Directory  string // data directory of the node
-	Cluster    string // name, the same for all nodes
-	Name       string // of the node, unique in the cluster
+	Cluster    string // name of the cluster, the same on all nodes
+	Name       string // name of the node, unique in the cluster
 	Zone       string // nodes of one zone may fail together
-	NonVoting  bool   // it has only read replicas; fixed with the data directory
+	NonVoting  bool   // the node holds only read replicas; fixed when the data directory is created
 	APIAddress string // where clients reach the node
-	Capacity   uint64 // bytes of data that it is made for, at its start; 0: not known
+	Capacity   uint64 // bytes of data that the node can hold, measured at startup; 0 if unknown
 	// PeerAddress is where other nodes reach a node that is started without Join.
 	PeerAddress string
-	// Join has the peer addresses of the first nodes, this one included, in the same order on all
-	// of them. Empty: a cluster of one node.
+	// Join lists the peer addresses of the cluster's first nodes, including this node, in the same
+	// order on all of them. If it is empty, the node creates a cluster of its own.
 	Join     []string
 	Settings Settings // for a cluster that this node creates
-	// MissedBy names a node whose replicas look for some that this node does not have, and its
-	// cluster's id; "": none does. So that cluster knows this node.
+	// MissedBy returns the name and cluster id of a node whose replicas have tried to reach
+	// replicas that this node does not have, or "" if there is no such node. Such calls show that
+	// this node was a member of that cluster and has lost its data.
 	MissedBy func() (node, clusterID string)
 	Logger   *slog.Logger
 	Network  Network
@@ -35,15 +36,16 @@ type Config struct {
 
 // Network calls the node at a peer address.
 type Network interface {
-	// Info asks who is there.
+	// Info asks the node to describe itself.
 	Info(ctx context.Context, address string) (Info, error)
-	// Propose asks the node to accept a plan. A nil error means that it has stored it.
+	// Propose asks the node to accept a plan. A nil error means that the node has stored the plan
+	// durably.
 	Propose(ctx context.Context, address string, proposal Proposal) error
 	// Init asks the first node of Config.Join to create the cluster.
 	Init(ctx context.Context, address string) (InitResult, error)
 }
 
-// Info is what a node says of itself.
+// Info is a node's description of itself.
 type Info struct {
 	Name       string   `json:"name"`
 	Disk       string   `json:"disk"`
@@ -52,7 +54,7 @@ type Info struct {
 	APIAddress string   `json:"api_address"`
 	Capacity   uint64   `json:"capacity_bytes,omitempty"`
 	Join       []string `json:"join"`
-	Settings   Settings `json:"settings"` // by its flags, for a new cluster
+	Settings   Settings `json:"settings"` // the settings that its flags specify for a new cluster
 	Plan       *Plan    `json:"plan,omitempty"`
 	Created    bool     `json:"created"`
 }
@@ -61,16 +63,16 @@ type Info struct {
 type Proposal struct {
 	Plan    Plan `json:"plan"`
 	Created bool `json:"created"`
-	// Table, unless nil, is the present slot table of the created cluster. A node in it that has
-	// lost its data joins by it.
+	// Table, if not nil, is the current slot table of the created cluster. A node that has lost its
+	// data rejoins the cluster if the table lists its name.
 	Table *wire.Table `json:"table,omitempty"`
 }
 
 // Member is one node's membership of a cluster.
 type Member struct {
 	cfg       Config
-	proposing chan struct{} // full while the node creates a cluster
-	news      chan struct{} // one token: the record may have changed
+	proposing chan struct{} // semaphore that is held while this node creates a cluster
+	news      chan struct{} // signals that the record may have changed; has a buffer of one
 
 	mu struct {
 		sync.Mutex
@@ -102,7 +104,8 @@ func (m *Member) record() record {
 	return m.mu.record
 }
 
-// change stores a changed record, and reports whether change wanted it.
+// change calls the given function on a copy of the record. If the function returns true, the copy
+// is stored durably and becomes the current record. The result reports whether that happened.
 func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,14 +124,15 @@ func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 	return true, nil
 }
 
-// Info is what this node says of itself.
+// Info returns this node's description of itself.
 func (m *Member) Info() Info {
 	r := m.record()
 	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, NonVoting: r.NonVoting, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Settings: m.cfg.Settings, Plan: r.Plan, Created: r.Created}
 }
 
-// FirstReplicas are the replicas that the node had when its cluster was created, by shard. There
-// are none if it joined later, or if the cluster knows it with another disk.
+// FirstReplicas returns the replicas that the cluster's initial plan assigns to this node, ordered
+// by shard. There are none if the node joined later, or if the plan lists it with a different disk
+// id.
 func (m *Member) FirstReplicas() []Replica {
 	r := m.record()
 	if !r.Created || !r.Plan.hasDisk(r.Disk) {
@@ -144,7 +148,8 @@ func (m *Member) FirstReplicas() []Replica {
 	return own
 }
 
-// Replicas are those that the node has made, also removed ones, by shard.
+// Replicas returns all replicas that the node has ever created, including removed ones, ordered by
+// shard.
 func (m *Member) Replicas() []Replica { return m.record().Replicas }
 
 // Replica returns the replica of a shard that the node has; removed ones do not count.
@@ -162,8 +167,8 @@ func (m *Member) HasMade(shard wire.Shard, id string) bool {
 	return slices.ContainsFunc(m.Replicas(), func(r Replica) bool { return r.Shard == shard && r.ID == id })
 }
 
-// SetMade records durably that the node has made a replica, before it may vote. From then on its
-// directory must exist.
+// SetMade durably records that the node has created a replica. It must be called before the replica
+// votes. From then on, the replica's directory must exist.
 func (m *Member) SetMade(made Replica) error {
 	_, err := m.change(func(r *record) bool {
 		if slices.ContainsFunc(r.Replicas, func(o Replica) bool { return o.Shard == made.Shard && o.ID == made.ID }) {
@@ -176,8 +181,8 @@ func (m *Member) SetMade(made Replica) error {
 	return err
 }
 
-// Rewrite stores the record again, durably. After a change that has failed, the disk may have the
-// changed record or the old one; afterwards it has the old one.
+// Rewrite durably stores the current record again. After a failed change, the disk may hold either
+// the old or the changed record. Once Rewrite succeeds, the disk is known to hold the old record.
 func (m *Member) Rewrite() error {
 	_, err := m.change(func(*record) bool { return true })
 	return err
@@ -188,7 +193,8 @@ func (m *Member) SetRemoved(shard wire.Shard, id string) error {
 	return m.changeReplica(shard, id, func(r *Replica) { r.Removed = true })
 }
 
-// SetIndependent records durably that a replica no longer needs its parent: see Replica.
+// SetIndependent durably records that a replica created by a split no longer depends on its parent
+// shard. See Replica.Independent.
 func (m *Member) SetIndependent(shard wire.Shard, id string) error {
 	return m.changeReplica(shard, id, func(r *Replica) { r.Independent = true })
 }
@@ -209,7 +215,7 @@ func (m *Member) changeReplica(shard wire.Shard, id string, change func(*Replica
 // Table is the last slot table that the node has seen; nil if it has seen none.
 func (m *Member) Table() *wire.Table { return m.record().Table }
 
-// SetTable remembers the slot table durably.
+// SetTable stores the slot table durably, unless the stored table is at least as new.
 func (m *Member) SetTable(table wire.Table) error {
 	_, err := m.change(func(r *record) bool {
 		if r.Table != nil && r.Table.Version >= table.Version {
@@ -221,7 +227,8 @@ func (m *Member) SetTable(table wire.Table) error {
 	return err
 }
 
-// Plan is the cluster as it was created; false before the node belongs to one.
+// Plan returns the plan with which the cluster was created. It reports false if the node does not
+// belong to a cluster yet.
 func (m *Member) Plan() (Plan, bool) {
 	r := m.record()
 	if !r.Created {
@@ -230,8 +237,8 @@ func (m *Member) Plan() (Plan, bool) {
 	return *r.Plan, true
 }
 
-// Accept stores the plan of a proposer, or returns why this node does not accept it. It may be
-// called again with the same proposal.
+// Accept durably stores a proposed plan, or returns an error that says why this node refuses it. It
+// may be called again with the same proposal.
 func (m *Member) Accept(proposal Proposal) error {
 	plan := proposal.Plan
 	if err := plan.check(); err != nil {
@@ -252,7 +259,8 @@ func (m *Member) Accept(proposal Proposal) error {
 				refusal = fmt.Errorf("node %s belongs to another cluster already", r.Name)
 			}
 		case proposal.Created && (r.Plan == nil || r.Plan.ID != plan.ID):
-			// The message may be late, and the proposer have lost its disk since.
+			// The message may have been delayed, and the proposer may have lost its disk in the
+			// meantime.
 			refusal = fmt.Errorf("node %s has not accepted this plan, or forgotten it", r.Name)
 		case r.Plan != nil && r.Plan.Nodes[0].Disk != plan.Nodes[0].Disk:
 			refusal = fmt.Errorf("node %s has accepted the plan of another node, %s", r.Name, r.Plan.Nodes[0].Name)
@@ -265,7 +273,8 @@ func (m *Member) Accept(proposal Proposal) error {
 	return errors.Join(refusal, err)
 }
 
-// knows reports whether the cluster exists and has a node of this name.
+// knows reports whether the proposal is for an existing cluster whose slot table lists a node with
+// this name.
 func (p *Proposal) knows(name string) bool {
 	return p.Created && p.Table != nil && slices.ContainsFunc(p.Table.Nodes, func(n wire.Node) bool { return n.Name == name })
 }

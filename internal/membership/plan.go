@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Node is one node of a cluster. Disk is the random id of its data directory: a node with another
-// disk is another node, also under the same name.
+// Node is one node of a cluster. Disk is the random id of its data directory. A node with a
+// different disk id is a different node, even if it has the same name.
 type Node struct {
 	Name        string `json:"name"`
 	Disk        string `json:"disk"`
@@ -20,16 +20,17 @@ type Node struct {
 	Capacity    uint64 `json:"capacity_bytes,omitempty"` // when the cluster was created
 }
 
-// Settings of a cluster. They are chosen when it is created. Only Replicas can change, and then the
-// slot table has its present value.
+// Settings are chosen when a cluster is created. Only Replicas can change later, and its current
+// value is in the slot table, not here.
 type Settings struct {
 	ShardCount       uint32 `json:"shard_count"` // at creation
 	SlotFunction     string `json:"slot_function"`
-	IdempotencyBytes uint64 `json:"idempotency_bytes"`  // of each shard
+	IdempotencyBytes uint64 `json:"idempotency_bytes"`  // memory per shard for the results stored under idempotency keys
 	Replicas         uint32 `json:"replicas,omitempty"` // voters of each shard; 0: the default
 }
 
-// FirstSettings is what the slot table begins with in place of its defaults; nil if nothing.
+// FirstSettings returns the settings with which the slot table starts instead of its defaults, or
+// nil if the defaults apply.
 func (s Settings) FirstSettings() *store.SettingsChange {
 	if s.Replicas == 0 || s.Replicas == store.DefaultReplicas {
 		return nil
@@ -37,15 +38,16 @@ func (s Settings) FirstSettings() *store.SettingsChange {
 	return &store.SettingsChange{Replicas: &s.Replicas}
 }
 
-// Plan is a cluster as it is created.
+// Plan describes a cluster at the time of its creation.
 type Plan struct {
 	ID string `json:"id"` // random
 	Settings
 	Nodes  []Node     `json:"nodes"`  // the first one is the proposer
-	Shards [][]string `json:"shards"` // by shard: the names of the nodes with a replica, its first leader first
+	Shards [][]string `json:"shards"` // by shard: the nodes with a replica, starting with the initial leader
 }
 
-// newPlan places the first shards as they would be placed later, so that nothing has to move.
+// newPlan places the initial shards by the same rules as the balancer, so that no replica has to
+// move afterwards.
 func newPlan(id string, settings Settings, nodes []Node) Plan {
 	p := Plan{ID: id, Settings: settings, Nodes: nodes}
 	var places []placement.Node
@@ -84,7 +86,7 @@ func (p *Plan) hasDisk(disk string) bool {
 	return false
 }
 
-// Members are the first replicas of each shard.
+// Members returns the initial members of each shard.
 func (p *Plan) Members() map[wire.Shard][]wire.Member {
 	members := map[wire.Shard][]wire.Member{}
 	for shard, names := range p.Shards {
@@ -105,7 +107,7 @@ func (p *Plan) Disks() map[string]string {
 	return disks
 }
 
-// check returns an error unless the plan makes sense: it comes from another node.
+// check validates a plan, which may have been received from another node.
 func (p *Plan) check() error {
 	if p.ID == "" || len(p.Nodes) == 0 || len(p.Shards) != int(p.ShardCount) || p.ShardCount < 1 || p.ShardCount > store.MaxShards {
 		return fmt.Errorf("the plan of cluster %q is incomplete", p.ID)

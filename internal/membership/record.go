@@ -11,47 +11,48 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// recordFile is the first file in a node's data directory.
+// recordFile holds the record. It is the first file that is created in a node's data directory.
 const recordFile = "node.json"
 
 const recordVersion = 1
 
-// record is what a node knows of itself and its cluster, on disk.
+// record is what a node stores on disk about itself and its cluster.
 type record struct {
 	Version int    `json:"version"`
 	Cluster string `json:"cluster"` // name
 	Name    string `json:"name"`
-	Disk    string `json:"disk"` // random, made with the directory
-	// NonVoting never changes: a node that has a vote must not look like one that has none.
+	Disk    string `json:"disk"` // random id, generated when the directory is created
+	// NonVoting never changes, because a node that holds voters must not be mistaken for a
+	// non-voting node.
 	NonVoting bool `json:"non_voting,omitempty"`
-	// Plan is the cluster that the node has accepted; nil before.
+	// Plan is the plan that the node has accepted, or nil if it has accepted none.
 	Plan *Plan `json:"plan,omitempty"`
-	// Created: the plan's cluster exists, and the node belongs to it.
+	// Created is set once the plan's cluster exists and the node belongs to it.
 	Created bool `json:"created"`
-	// Replicas are those that the node has made, by shard.
+	// Replicas lists the replicas that the node has created, ordered by shard.
 	Replicas []Replica `json:"replicas,omitempty"`
-	// Table is the last slot table that the node has seen: where the others are when it starts
-	// again, also if all of them do.
+	// Table is the last slot table that the node has seen. It lets the node find the other nodes
+	// after a restart, even if all nodes restart at once.
 	Table *wire.Table `json:"table,omitempty"`
 }
 
-// Replica is a replica that the node has made. Until it is removed its data directory must exist:
-// it may have voted.
+// Replica describes a replica that the node has created. Until the replica is removed, its
+// directory must exist, because the replica may have voted.
 type Replica struct {
 	Shard   wire.Shard    `json:"shard"`
-	ID      string        `json:"id"`      // in Raft; never used again in this shard
-	Members []wire.Member `json:"members"` // of the shard, when the replica was made
-	// Joined: the replica was made for a shard that existed, whose configuration was that of the
-	// log entry Configuration.
+	ID      string        `json:"id"`      // Raft id; never reused in this shard
+	Members []wire.Member `json:"members"` // members of the shard when the replica was created
+	// Joined is set if the replica was added to an existing shard. Configuration is then the log
+	// index of the shard's configuration at that time.
 	Joined        bool   `json:"joined,omitempty"`
 	Configuration uint64 `json:"configuration,omitempty"`
-	// Removed: it is no member any more, and its directory is deleted. It is never made again,
-	// whatever an old log says.
+	// Removed is set once the replica is no longer a member, so that its directory can be deleted.
+	// A removed replica is never created again, even if an old log entry is replayed.
 	Removed bool `json:"removed,omitempty"`
-	// Parent is the shard whose split made this one; nil: it was made with the cluster.
+	// Parent is the shard whose split created this replica, or nil if no split did.
 	Parent *wire.Shard `json:"parent,omitempty"`
-	// Independent: a replica with a Parent has had a snapshot of its own. Before that its directory
-	// may be empty, since it can be made again from its parent.
+	// Independent is set once a replica with a Parent has taken a snapshot of its own. Before that
+	// its directory may be empty, because the replica can be rebuilt from its parent.
 	Independent bool `json:"independent,omitempty"`
 }
 
@@ -71,8 +72,8 @@ func (m *Member) CheckRecord() error {
 	return raftstore.CheckInPlace(filepath.Join(m.cfg.Directory, recordFile), nil)
 }
 
-// openRecord reads the record of a data directory, or makes a new one in an empty directory. It
-// changes no directory that belongs to another node or program.
+// openRecord reads the record of a data directory, or creates a new record in an empty directory.
+// It never modifies a directory that belongs to another node or program.
 func openRecord(cfg Config) (record, error) {
 	directory, cluster, name := cfg.Directory, cfg.Cluster, cfg.Name
 	if err := raftstore.MakeDirectory(directory); err != nil {
@@ -90,13 +91,13 @@ func openRecord(cfg Config) (record, error) {
 		return record{}, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s", directory, recordFile, raftstore.DamageAdvice)
 	}
 	if r.Cluster != cluster {
-		return record{}, fmt.Errorf("data directory %s belongs to --cluster=%s, but this node was started with --cluster=%s; start it with the first, or give it another --data", directory, r.Cluster, cluster)
+		return record{}, fmt.Errorf("data directory %s belongs to --cluster=%s, but this node was started with --cluster=%s; start it with the directory's cluster name, or give it another --data", directory, r.Cluster, cluster)
 	}
 	if r.Name != name {
 		return record{}, fmt.Errorf("data directory %s belongs to node %s, but this node was started as %s; start it with --name=%s, or give it another --data", directory, r.Name, name, r.Name)
 	}
 	if r.NonVoting != cfg.NonVoting {
-		return record{}, fmt.Errorf("data directory %s belongs to a node with --non-voting=%t; start it so, or remove the node from its cluster and give it an empty --data", directory, r.NonVoting)
+		return record{}, fmt.Errorf("data directory %s belongs to a node with --non-voting=%t; start this node with the same value, or remove the node from its cluster and give it an empty --data", directory, r.NonVoting)
 	}
 	return r, nil
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// ReplicaDirectoryPrefix and the number of a shard are the name of a replica's directory in the
-// data directory of its node.
+// ReplicaDirectoryPrefix followed by a shard number is the name of a replica's directory inside the
+// node's data directory.
 const ReplicaDirectoryPrefix = "shard-"
 
-// Stopped is what the data directory of a node says about the node.
+// Stopped describes a stopped node, as read from its data directory.
 type Stopped struct {
 	Cluster  string // name
 	Disk     string // random id of the directory
 	Plan     Plan
 	Replicas []Replica
-	Table    *wire.Table // the last one that the node has seen; may be nil
+	Table    *wire.Table // the last slot table that the node has seen; may be nil
 }
 
 // ReadStopped reads the record in a data directory, and writes nothing. It returns an error if the

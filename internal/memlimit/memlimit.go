@@ -1,8 +1,9 @@
 // Package memlimit finds out how much memory this process may use: the least of the limits of its
 // control group, of all groups above it, and of the machine.
 //
-// Libraries for this read the limit of the process's own group only. It may stand in any group
-// above: in that of a pod, of a systemd slice, or of the session that started the process.
+// Existing libraries read only the limit of the process's own control group. But the limit may be
+// set on any ancestor, such as the group of a pod, of a systemd slice, or of the session that
+// started the process.
 package memlimit
 
 import (
@@ -13,8 +14,8 @@ import (
 	"strings"
 )
 
-// Find gives the limit in bytes, and 0 where nothing tells it. root is the root of the file system:
-// os.DirFS("/").
+// Find returns the limit in bytes, or 0 if it cannot be determined. root is the root of the file
+// system, normally os.DirFS("/").
 func Find(root fs.FS) uint64 {
 	least := uint64(math.MaxUint64)
 	for _, limit := range append(groupLimits(root), machine(root)) {
@@ -28,13 +29,14 @@ func Find(root fs.FS) uint64 {
 	return least
 }
 
-// groupLimits has the limits of all groups that the process is in, in both versions of control
-// groups: a machine may use both at once, and either may have the memory. A group without a limit
-// gives 0.
+// groupLimits returns the limits of the process's control groups and their ancestors, with 0 for a
+// group that has no limit. It reads both cgroup v1 and v2, because a machine may use both at once,
+// and either may have the memory controller.
 func groupLimits(root fs.FS) (limits []uint64) {
 	inV1, inV2 := groups(root)
 	for _, m := range mounts(root) {
-		// above "high" the kernel slows the process down
+		// memory.high counts as a limit too, because the kernel throttles a process that exceeds
+		// it.
 		group, files := inV2, []string{"memory.max", "memory.high"}
 		if m.version == 1 {
 			group, files = inV1, []string{"memory.limit_in_bytes"}
@@ -50,15 +52,15 @@ func groupLimits(root fs.FS) (limits []uint64) {
 				break
 			}
 		}
-		if m.version == 1 { // groups above what is mounted count in this number only
+		if m.version == 1 { // only this field reflects the limits of ancestors outside the mounted subtree
 			limits = append(limits, field(read(root, path.Join(m.directory(group), "memory.stat")), "hierarchical_memory_limit"))
 		}
 	}
 	return limits
 }
 
-// groups reads the paths of the process's groups: of version 1's memory controller and of version
-// 2. "" means none.
+// groups returns the paths of the process's control groups: one for the memory controller of cgroup
+// v1, and one for cgroup v2. A path is "" if there is no such group.
 func groups(root fs.FS) (inV1, inV2 string) {
 	for line := range strings.Lines(read(root, "proc/self/cgroup")) {
 		parts := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3) // number:controllers:path
@@ -79,7 +81,7 @@ func groups(root fs.FS) (inV1, inV2 string) {
 type mount struct {
 	version int
 	root    string // the group that is mounted, as /proc/self/cgroup names it
-	point   string // where, without the first slash
+	point   string // the mount point, without the leading slash
 }
 
 // mounts reads the hierarchies that can have a limit of memory: see proc_pid_mountinfo(5) for the
@@ -105,8 +107,9 @@ func mounts(root fs.FS) (found []mount) {
 	return found
 }
 
-// directory is where the files of a group are. A group outside what is mounted, as namespaces have
-// it, is taken for the mounted one: that is the nearest whose files can be seen.
+// directory returns the directory that has the files of a group. With cgroup namespaces, the group
+// may lie outside the mounted subtree. The mount point is then used instead, because it is the
+// nearest group whose files are visible.
 func (m mount) directory(group string) string {
 	below := group
 	if m.root != "/" {
@@ -121,10 +124,11 @@ func (m mount) directory(group string) string {
 	return path.Join(m.point, below)
 }
 
-// machine is the machine's memory.
+// machine returns the total memory of the machine, in bytes.
 func machine(root fs.FS) uint64 { return field(read(root, "proc/meminfo"), "MemTotal:") << 10 }
 
-// field is the number behind a name at the beginning of a line.
+// field returns the number that follows name at the beginning of a line, or 0 if there is no such
+// line.
 func field(text, name string) uint64 {
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) >= 2 && words[0] == name {
@@ -134,7 +138,8 @@ func field(text, name string) uint64 {
 	return 0
 }
 
-// number gives 0 for what is none: "max", an empty file, one that is not there.
+// number parses a decimal number. It returns 0 for anything else, such as "max" or the content of
+// an empty or missing file.
 func number(text string) uint64 {
 	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
 	if err != nil {
@@ -157,7 +162,8 @@ func unescape(text string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(text)
 }
 
-// read gives the whole file, and "" for one that cannot be read: then it tells no limit.
+// read returns the content of a file, or "" if the file cannot be read, which callers treat as no
+// limit.
 func read(root fs.FS, name string) string {
 	raw, err := fs.ReadFile(root, name)
 	if err != nil {

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// lookupWait is how long a dial waits for DNS if it has an earlier answer.
+	// lookupWait is how long a dial waits for DNS before it falls back on an earlier answer.
 	lookupWait = 250 * time.Millisecond
 	// lookupTimeout leaves a resolver the time to try three servers.
 	lookupTimeout = 15 * time.Second
 )
 
-// Dialer is Dial for a fixed set of peers that must stay connected while DNS is down or slow. Then
-// it uses the last answer for a name, as in RFC 8767 (serve-stale). The address may have another
-// owner by now, so the caller must check who answers.
+// Dialer is like Dial, but for a fixed set of peers that must stay reachable while DNS is down or
+// slow. In that case it uses the last answer for a name, as in RFC 8767 (serve-stale). That address
+// may belong to another host by now, so the caller must verify who answers.
 type Dialer struct {
 	dial   func(ctx context.Context, address string) (net.Conn, error)
 	lookup func(ctx context.Context, host string) ([]string, error)
@@ -39,7 +39,8 @@ func NewDialer() *Dialer {
 	return &Dialer{dial: dial, lookup: lookupHost, last: map[string][]string{}, running: map[string]*lookup{}}
 }
 
-// Dial opens a stream to host:port. A lookup may go on after it returns, for at most 15 s.
+// Dial opens a stream to host:port. A DNS lookup may continue in the background after Dial returns,
+// for at most 15 s.
 func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "" {
@@ -60,7 +61,8 @@ func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, errors.Join(errs...)
 }
 
-// dialOneOf dials with an equal share of the time that is left for so many addresses.
+// dialOneOf dials one address. It divides the time until ctx's deadline evenly among the given
+// number of remaining addresses.
 func (d *Dialer) dialOneOf(ctx context.Context, address string, addresses int) (net.Conn, error) {
 	if deadline, has := ctx.Deadline(); has {
 		var cancel context.CancelFunc
@@ -70,7 +72,8 @@ func (d *Dialer) dialOneOf(ctx context.Context, address string, addresses int) (
 	return d.dial(ctx, address)
 }
 
-// start returns the running lookup of a name, or a new one, and the last answer.
+// start begins a lookup of host unless one is already running. It returns the lookup, and the
+// addresses from the last successful lookup.
 func (d *Dialer) start(host string) (l *lookup, known []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -92,7 +95,7 @@ func (d *Dialer) resolve(host string, l *lookup) {
 	switch {
 	case err == nil:
 		d.last[host] = found
-	case errors.As(err, &failure) && failure.IsNotFound: // an answer, too
+	case errors.As(err, &failure) && failure.IsNotFound: // "no such host" is a valid answer, not a failure of DNS
 		delete(d.last, host)
 	default:
 		l.err = err

@@ -4,8 +4,8 @@ package network
 
 import "syscall"
 
-// OpenFiles is the limit of open files and connections of this process; 0 if it is not known. The
-// Go runtime has raised the soft limit to the hard one before.
+// OpenFiles returns this process's limit on open files and connections, or 0 if it is unknown. The
+// Go runtime has already raised the soft limit to the hard limit at startup.
 func OpenFiles() uint64 {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

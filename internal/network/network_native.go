@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// Two clocks find a peer that vanished without a word. The keep-alive asks about a connection on
-// which nothing is said, and ends it after about 15 s. It does not ask while something sent is not
-// acknowledged: then it is the bound below, on Linux. That one also runs against a peer that lives
-// and takes nothing, so it is longer at the accepting end, where a client may leave a reply alone
-// for 30 s; a keep-alive waits for it there.
+// Two mechanisms detect a peer that has vanished without closing its connection. TCP keep-alive
+// probes an idle connection, and closes it after about 15 s. It sends no probes while data is
+// unacknowledged; on Linux, the acknowledgement timeouts below cover that case. Those timeouts also
+// expire for a live peer that does not read. The timeout of accepted connections is therefore
+// longer, because a client is allowed to leave a reply unread for 30 s. On these connections,
+// keep-alive also waits for the longer timeout before it gives up.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 2}
 
 const (

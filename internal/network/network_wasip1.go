@@ -25,13 +25,13 @@ import (
 func socketListen(address string, bound *uint32) int32
 
 // socket_dial starts a connection to address (host:port; the host resolves the name) and does not
-// block: the descriptor becomes writable when it is decided.
+// block. The descriptor becomes writable when the attempt has succeeded or failed.
 //
 //go:wasmimport kvorum_network socket_dial
 func socketDial(address string) int32
 
-// socket_connected says how the connection of a descriptor from socket_dial stands: 0 when it is
-// made, -EAGAIN while it is not decided, otherwise the reason why there is none.
+// socket_connected returns the state of a descriptor from socket_dial: 0 if it is connected,
+// -EAGAIN while it is still connecting, and otherwise the negative errno of the failure.
 //
 //go:wasmimport kvorum_network socket_connected
 func socketConnected(fd int32) int32
@@ -78,7 +78,7 @@ func dial(ctx context.Context, address string) (net.Conn, error) {
 	return c, nil
 }
 
-// connected waits until the connection is decided, or ctx ends.
+// connected waits until the connection attempt has succeeded or failed, or until ctx ends.
 func connected(ctx context.Context, file *os.File, fd int32, address string) error {
 	raw, err := file.SyscallConn()
 	if err != nil {
@@ -117,14 +117,15 @@ func opError(op, address string, negative int32) error {
 	return &net.OpError{Op: op, Net: "tcp", Addr: namedAddr(address), Err: os.NewSyscallError(op, syscall.Errno(-negative))}
 }
 
-// listener gives the bound address, which a WASI descriptor does not know.
+// listener adds the bound address to a net.Listener, because a WASI descriptor cannot report it.
 type listener struct {
 	net.Listener
 	closed  atomic.Bool
 	address namedAddr
 }
 
-// Accept reports a closed listener as other systems do. Otherwise servers would try again.
+// Accept returns net.ErrClosed after Close, as on other systems. With any other error, servers
+// would keep retrying.
 func (l *listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil && l.closed.Load() {

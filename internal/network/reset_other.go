@@ -7,7 +7,6 @@ import (
 	"net"
 )
 
-// AwaitReset waits, on other systems, on a connection whose other end has closed its sending half,
-// until it is reset or its read deadline has passed. Here that cannot be found out: it returns
-// io.EOF at once.
+// AwaitReset returns io.EOF immediately, because this system offers no way to wait for the reset of
+// a half-closed connection. See the Unix version.
 func AwaitReset(net.Conn) error { return io.EOF }

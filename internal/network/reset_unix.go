@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// AwaitReset waits on a connection whose other end has closed its sending half. It returns the
-// reason when the connection is reset, or a timeout when its read deadline has passed. Where this
-// cannot be found out it returns io.EOF at once.
+// AwaitReset waits on a connection whose peer has closed its sending half. It returns the socket's
+// error when the connection is reset, or a timeout error when the read deadline passes. If c gives
+// no access to its socket, it returns io.EOF immediately.
 func AwaitReset(c net.Conn) error {
 	socket, ok := c.(syscall.Conn)
 	if !ok {

@@ -19,8 +19,8 @@ import (
 	"github.com/kvorum/kvorum/internal/membership"
 )
 
-// checkAddress returns an error unless address is host:port. what is its name in the error, such as
-// a flag.
+// checkAddress returns an error unless address has the form host:port. The argument what names the
+// address in the error, for example by its flag.
 func checkAddress(what, address string) error {
 	_, port, err := net.SplitHostPort(address)
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
@@ -33,7 +33,7 @@ func checkAddress(what, address string) error {
 // headers and metrics.
 func checkName(what, name string) error {
 	if !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("%s: %q is no name: want text in UTF-8, without control characters", what, name)
+		return fmt.Errorf("%s: %q is not a valid name: use text in UTF-8, without control characters", what, name)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func checkHosts(names []string) error {
 	return nil
 }
 
-// portError adds to the error of a listener what to do about it.
+// portError wraps the error of a failed Listen with advice on how to fix it.
 func portError(flag, address string, err error) error {
 	if bad := checkAddress("--"+flag, address); bad != nil {
 		return bad
@@ -74,45 +74,46 @@ func portError(flag, address string, err error) error {
 type advertiser struct {
 	cfg           *Config
 	member        *membership.Member
-	peerAddr      string // as listened on
+	peerAddr      string // the address of the peer listener
 	addressInJoin string // see findAddressInJoin; set before the first replica is opened
 }
 
-// node is this node as the cluster lists it.
+// node returns this node's entry for the slot table.
 func (a *advertiser) node() wire.Node {
 	peers := cmp.Or(a.cfg.AdvertisePeer, a.addressInJoin)
 	if peers == "" {
 		peers = membership.WithHost(a.peerAddr, a.hostInPlan())
 	}
-	host, _, _ := net.SplitHostPort(peers) // was checked
+	host, _, _ := net.SplitHostPort(peers) // the address has already been validated
 	return wire.Node{Name: a.cfg.Node, Disk: a.member.Disk(), PeerAddress: peers, APIAddress: membership.WithHost(a.cfg.AdvertiseAPI, host), Zone: a.cfg.Zone, NonVoting: a.cfg.NonVoting}
 }
 
-// hostInPlan is the host by which this node was known when its cluster was created. If that was
-// loopback, or if it joined later, it is the machine's name: other machines must reach it.
+// hostInPlan returns the host under which this node was known when its cluster was created. If that
+// was a loopback address, or if the node joined later, it returns the machine's host name instead,
+// because other machines must be able to reach the node.
 func (a *advertiser) hostInPlan() string {
 	plan, _ := a.member.Plan()
 	for _, first := range plan.Nodes {
 		host, _, _ := net.SplitHostPort(first.PeerAddress)
-		if address, err := netip.ParseAddr(host); first.Name == a.cfg.Node && (err != nil || !address.IsLoopback()) { // it may have lost its disk since
+		if address, err := netip.ParseAddr(host); first.Name == a.cfg.Node && (err != nil || !address.IsLoopback()) { // match by name, because the disk id may have changed since
 			return host
 		}
 	}
-	machine, _ := os.Hostname() // without a name the addresses stay as they are
+	machine, _ := os.Hostname() // if the host name is unknown, WithHost leaves the addresses unchanged
 	return machine
 }
 
-// findAddressInJoin finds the address in Config.Join that leads to this node: that by which the
-// others reach it.
+// findAddressInJoin finds the address in Config.Join that leads to this node, which is the address
+// that the other nodes use for it.
 func (a *advertiser) findAddressInJoin(ctx context.Context) {
 	if a.cfg.AdvertisePeer == "" {
 		a.addressInJoin = a.member.OwnAddress(ctx)
 	}
 }
 
-// ownHosts are names that this node has: the machine's, those that the flags give it, and those
-// that the machine's file of hosts gives to loopback. They work without AllowedHosts: the
-// administrator of this machine chose them, and DNS can't change them.
+// ownHosts returns this node's own host names: the machine's name, the names in the flags, and the
+// names that /etc/hosts maps to loopback. The API accepts them without AllowedHosts, because the
+// machine's administrator chose them and an attacker cannot redirect them through DNS.
 func (c Config) ownHosts() []string {
 	names := append([]string{c.Listen, c.AdvertiseAPI}, c.Join...)
 	if machine, err := os.Hostname(); err == nil {

@@ -28,8 +28,8 @@ func TestWrongAddressesAreExplained(t *testing.T) {
 		"seed":         {func(c *Config) { c.Join = []string{"a:1", "b"} }, `--join: "b" is not host:port`},
 		"advertised":   {func(c *Config) { c.AdvertiseAPI = "me" }, `--advertise-api: "me" is not host:port`},
 		// a metric's label can't have it: it was a panic
-		"no text":       {func(c *Config) { c.Node = "a\xe9" }, `--name: "a\xe9" is no name`},
-		"two lines":     {func(c *Config) { c.Cluster = "a\nb" }, `--cluster: "a\nb" is no name`},
+		"no text":       {func(c *Config) { c.Node = "a\xe9" }, `--name: "a\xe9" is not a valid name`},
+		"two lines":     {func(c *Config) { c.Cluster = "a\nb" }, `--cluster: "a\nb" is not a valid name`},
 		"in use":        {func(c *Config) { c.Listen = l.Addr().String() }, "another program uses the port: stop it, or give another address with --listen"},
 		"somebody else": {func(c *Config) { c.PeerListen = "192.0.2.1:7080" }, "this machine does not have the address: give another address with --peer-listen"},
 	} {

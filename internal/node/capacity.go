@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// diskPerData is how many bytes of disk a byte of data usually needs: two snapshots, one that
-	// is being written, and the log.
+	// diskPerData is how many bytes of disk one byte of data usually needs, for two finished
+	// snapshots, a snapshot that is being written, and the log.
 	diskPerData = 5
-	// capacityInterval is the time between two looks at the disk.
+	// capacityInterval is the time between two measurements of the free disk space.
 	capacityInterval = 10 * time.Second
 )
 
-// capacity is how much data the node is made for: its memory quota, or less if its disk is small.
+// capacity tracks how much data the node can hold. That is its memory quota, or less if its disk is
+// too small for the quota.
 type capacity struct {
 	quota     uint64
 	fixed     uint64 // bytes of disk that the node needs without any data
@@ -33,27 +34,30 @@ func newCapacity(cfg Config) *capacity {
 	return c
 }
 
-// bytes is at least 1.
+// bytes returns the current capacity, which is at least 1.
 func (c *capacity) bytes() uint64 { return c.reported.Load() }
 
-// run follows the disk until ctx ends: other programs may fill it, and it may be enlarged.
+// run measures the disk periodically until ctx ends, because other programs may fill the disk, and
+// it may be enlarged.
 func (c *capacity) run(ctx context.Context) {
 	for await.Sleep(ctx, capacityInterval) {
 		c.update()
 	}
 }
 
-// update ignores changes by less than a fifth, because each change may move replicas.
+// update measures the capacity again. It ignores changes of up to a fifth, because every change may
+// cause replicas to move.
 func (c *capacity) update() {
 	if now, old := c.measure(), c.bytes(); max(now, old)-min(now, old) > old/5 {
 		c.reported.Store(now)
 	}
 }
 
-// measure counts the node's own files as space, so the result does not depend on what it stores.
+// measure computes the capacity. It counts the node's own files as available space, so that the
+// result does not depend on how much the node already stores.
 func (c *capacity) measure() uint64 {
 	space, known := c.freeSpace(c.directory)
-	for path := c.directory; !known && path != filepath.Dir(path); { // it may not be made yet
+	for path := c.directory; !known && path != filepath.Dir(path); { // the directory may not exist yet, so try its ancestors
 		path = filepath.Dir(path)
 		space, known = c.freeSpace(path)
 	}
@@ -65,7 +69,8 @@ func (c *capacity) measure() uint64 {
 	return max(min(forData(), c.quota), 1)
 }
 
-// directoryBytes leaves out files that cannot be read: they are deleted while it counts.
+// directoryBytes returns the total size of the files under directory. It skips files that cannot be
+// read, because files can be deleted during the walk.
 func directoryBytes(directory string) (sum uint64) {
 	_ = filepath.WalkDir(directory, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {

@@ -10,18 +10,19 @@ import (
 	"time"
 )
 
-// How much the heap may grow before the next garbage collection. With little data, live memory is
-// small compared to what requests allocate, and a low percentage would mean many collections. With
-// much data a high one would multiply the memory of the node. Rows have no pointers, so that a
-// collection is cheap even then.
+// These constants decide how much the heap may grow before the next garbage collection: by
+// garbageBytes, but within the two percentages of the live heap. With little data, the live heap is
+// small compared to what requests allocate, so a low percentage would cause many collections. With
+// much data, a high percentage would multiply the node's memory use. Frequent collections are cheap
+// even then, because rows contain no pointers.
 const (
 	garbageBytes    = 64 << 20
 	smallestPercent = 30
 	largestPercent  = 300
 )
 
-// Each collection reads the stacks of all goroutines, which is slow with thousands of requests in
-// flight. So a node that is that busy allows more garbage.
+// Every collection scans the stacks of all goroutines, which is slow with thousands of requests in
+// flight. A node therefore allows more garbage the larger its stacks are.
 const (
 	garbagePerStackByte = 12
 	mostGarbageBytes    = 3 * garbageBytes
@@ -33,9 +34,10 @@ func gcPercent(heap heapState) int {
 	return int(min(max(100*garbage/max(heap.live, 1), smallestPercent), largestPercent))
 }
 
-// TuneCollector sets the garbage collector for a server process. Until ctx ends the collector runs
-// as gcPercent says, and as often as necessary above the plan's Heap. GOGC and GOMEMLIMIT in the
-// environment have priority. Only main functions and benchmarks call it.
+// TuneCollector configures the garbage collector for a server process. Until ctx ends, GOGC follows
+// gcPercent, and the soft memory limit is set to MemoryPlan.Heap. GOGC and GOMEMLIMIT in the
+// environment take precedence. Only main functions and benchmarks should call it, because it
+// affects the whole process.
 func TuneCollector(ctx context.Context) { TuneCollectorFor(ctx, "") }
 
 // TuneCollectorFor is TuneCollector for a process that will open the node in this data directory.
@@ -59,7 +61,7 @@ func followLiveHeap(ctx context.Context, present int) {
 		return
 	}
 	wanted := gcPercent(readHeap())
-	if wanted != present { // setting it stops all goroutines for a moment
+	if wanted != present { // SetGCPercent briefly stops the world, so avoid needless calls
 		debug.SetGCPercent(wanted)
 	}
 	followAfterCollection(ctx, wanted)
@@ -67,14 +69,15 @@ func followLiveHeap(ctx context.Context, present int) {
 
 // followAfterCollection calls followLiveHeap after the next collection.
 func followAfterCollection(ctx context.Context, present int) {
-	// The next collection frees this object. A smaller one might share its memory with others.
+	// The cleanup runs when the next collection frees this object. A smaller object might be
+	// combined with others by the tiny allocator, and then not be freed.
 	runtime.AddCleanup(new([32]byte), func(set int) { followLiveHeap(ctx, set) }, present)
 }
 
 // heapState has sizes of the heap, in bytes.
 type heapState struct {
 	live      uint64 // after the last collection
-	stacks    uint64 // that the last collection has read
+	stacks    uint64 // stack bytes that the last collection scanned
 	allocated uint64 // since the start
 }
 
@@ -84,14 +87,15 @@ func readHeap() heapState {
 	return heapState{live: samples[0].Value.Uint64(), stacks: samples[1].Value.Uint64(), allocated: samples[2].Value.Uint64()}
 }
 
-// A process pauses if it allocates less than pauseBytes in pauseTime.
+// The process counts as idle if it allocates less than pauseBytes within pauseTime.
 const (
 	pauseTime  = 500 * time.Millisecond
 	pauseBytes = 1 << 20
 )
 
-// releaseInPauses gives garbage and free memory back to the system after much data was loaded or
-// deleted. The runtime would keep them for minutes. It returns when ctx ends.
+// releaseInPauses waits for idle periods and then returns unused memory to the operating system, if
+// much data has been loaded or deleted. The runtime alone would keep that memory for minutes. It
+// returns when ctx ends.
 func releaseInPauses(ctx context.Context) {
 	var before, released heapState
 	for ticks := time.Tick(pauseTime); ; {
@@ -109,8 +113,9 @@ func releaseInPauses(ctx context.Context) {
 	}
 }
 
-// skipLargeGrowth counts a heap that has grown large as released. It keeps its space for garbage:
-// getting that back page by page would slow down writes for seconds.
+// skipLargeGrowth returns the heap state that shouldRelease compares against. If the heap is large
+// and has grown, it returns now, which suppresses the release. Such a heap keeps its headroom for
+// garbage, because faulting that memory in again page by page would slow down writes for seconds.
 func skipLargeGrowth(now, released heapState) heapState {
 	const largeBytes = 512 << 20
 	if now.live > max(released.live, largeBytes) {
@@ -119,9 +124,9 @@ func skipLargeGrowth(now, released heapState) heapState {
 	return released
 }
 
-// shouldRelease compares the heap with that of pauseTime before, and with that after the last
-// release. If the data keeps its size, the memory stays: the next requests would need it again, and
-// new pages are slow.
+// shouldRelease reports whether the process has been idle since before, and its live heap has
+// changed substantially since the last release. If the amount of data is unchanged, the memory is
+// kept, because the next requests would need it again and faulting in new pages is slow.
 func shouldRelease(now, before, released heapState) bool {
 	change := max(now.live, released.live) - min(now.live, released.live)
 	return now.allocated-before.allocated < pauseBytes && change >= max(garbageBytes, released.live/4)

@@ -20,54 +20,58 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Config describes one node: the flags of `kvorum serve`. Zero values of limits and times mean the
-// defaults below.
+// Config describes one node. Its fields correspond to the flags of `kvorum serve`. A limit or
+// duration that is zero gets the default below.
 type Config struct {
 	Cluster      string
 	Node         string
 	ShardCount   uint32
 	SlotFunction store.SlotFunction
-	Replicas     uint32 // voters of each shard: 1, 3, 5 or 7; 0: 3
-	// Join has the peer addresses of the cluster's first nodes, in the same order for all of them;
-	// empty: a cluster of one node. ShardCount, SlotFunction, Replicas and IdempotencyBytes are for
-	// a cluster that this node creates.
+	Replicas     uint32 // voters of each shard: 1, 3, 5 or 7; 0 means 3
+	// Join lists the peer addresses of the cluster's first nodes, in the same order on all of them.
+	// If it is empty, the node creates a cluster of its own. ShardCount, SlotFunction, Replicas and
+	// IdempotencyBytes apply only when this node creates a cluster.
 	Join         []string
 	Zone         string // nodes of one zone may fail together
 	NonVoting    bool   // the node has only read replicas; needs Join
 	Listen       string // API address, host:port
 	PeerListen   string // peer address, host:port
 	AdvertiseAPI string // API address as clients reach it; default: the listener's
-	// AdvertisePeer is the peer address as other nodes reach it. Default: that in Join, or the
-	// listener's.
+	// AdvertisePeer is the peer address as other nodes reach it. The default is this node's address
+	// in Join, or else the listener's address.
 	AdvertisePeer string
-	// Addresses are the present ones of nodes, by name. They count more than what the cluster has
-	// stored, which a cluster that starts on other ports could not correct: see Dev.
+	// Addresses holds the current addresses of nodes, by name, and overrides the addresses that the
+	// cluster has stored. Dev needs this because it restarts a whole cluster on new ports, and the
+	// nodes could not otherwise find each other to correct the stored addresses.
 	Addresses map[string]wire.Member
 	DataDir   string // has a directory for each replica
 	// ReplaceAfter is how long a node may be unreachable before its replicas are created again
 	// on others.
 	ReplaceAfter time.Duration
-	Splits       SplitLimits // which shards the node splits by itself while it leads shard 0
-	// names of the operator's under which clients may reach the node; see httpapi.Config
+	Splits       SplitLimits // limits for automatic splits; used while this node leads shard 0
+	// AllowedHosts lists additional host names under which clients may reach the node. See
+	// httpapi.Config.
 	AllowedHosts []string
 
 	MaxValueBytes int64
-	MemoryQuota   uint64 // for data, in bytes; 0: by PlanMemory
-	// for idempotency keys, beside MemoryQuota; counts when the shard is created; 0: by PlanMemory
+	MemoryQuota   uint64 // bytes of memory for data; 0 means the value from PlanMemory
+	// IdempotencyBytes is the memory for idempotency keys, in addition to MemoryQuota. It is fixed
+	// when the cluster is created. 0 means the value from PlanMemory.
 	IdempotencyBytes uint64
 	RequestTimeout   time.Duration
-	MaxRequests      int64          // in flight on the API
-	MaxRequestBytes  int64          // size of Budget; 0: by PlanMemory
-	Budget           *budget.Budget // of all that clients make this process hold; nil: a new one
-	DrainTime        time.Duration  // not ready, but still serving, before a graceful stop goes on
+	MaxRequests      int64          // maximum number of API requests in flight
+	MaxRequestBytes  int64          // size of Budget; 0 means the value from PlanMemory
+	Budget           *budget.Budget // limits the memory that this process holds for clients; nil creates a new budget
+	DrainTime        time.Duration  // how long a stopping node keeps serving while it reports that it is not ready
 
-	// bounds the connections of clients to this process; nil: as many as it has files for
+	// Connections limits the client connections to this process. If it is nil, the limit is derived
+	// from the limit on open files and from Budget.
 	Connections *httpserver.ConnectionLimiter
 
-	Timing  Timing            // zero fields: those of DefaultTiming
-	Tuning  controller.Tuning // zero: DefaultTuning; to change a field, begin with that
+	Timing  Timing            // zero fields get their values from DefaultTiming
+	Tuning  controller.Tuning // the zero value means DefaultTuning; to change a field, start from DefaultTuning
 	Logger  *slog.Logger
-	Metrics []prometheus.Collector // of the process, shown beside the node's own
+	Metrics []prometheus.Collector // metrics of the process, exported together with the node's own
 	Version string
 
 	Security Security
@@ -82,11 +86,12 @@ const MaxShards = store.MaxShards
 const (
 	DefaultRequestTimeout = 10 * time.Second
 	DefaultMaxRequests    = 8192
-	// load balancers need more than a second to see that a node is not ready
+	// DefaultDrainTime exceeds a second because load balancers need that long to notice that a node
+	// is not ready.
 	DefaultDrainTime = 1500 * time.Millisecond
-	// long enough for a machine to start again
+	// DefaultReplaceAfter is long enough for a machine to reboot.
 	DefaultReplaceAfter = 5 * time.Minute
-	// operations a second; below it no leader is short of CPU time
+	// DefaultSplitLoad is in operations per second. Below this load no leader is short of CPU time.
 	DefaultSplitLoad  = 5000
 	DefaultSplitAfter = 5 * time.Minute
 )
@@ -134,8 +139,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// check returns all that is missing or wrong. Replicas are opened later, when nobody may be waiting
-// for their errors.
+// check validates the configuration and returns all problems at once. It also checks the settings
+// of replicas, because replicas are opened later, when the caller may no longer be waiting for
+// errors.
 func (c Config) check() error {
 	errs := []error{required("--cluster", c.Cluster), required("--name", c.Node), c.checkAddresses(), c.checkStorage(), c.Timing.withDefaults().Validate()}
 	if c.ShardCount < 1 || c.ShardCount > MaxShards {
@@ -177,8 +183,8 @@ func required(what, value string) error {
 	return nil
 }
 
-// checkAddresses checks only the form of names and addresses. Whether anybody is there shows later,
-// and may change.
+// checkAddresses checks only the syntax of names and addresses. Whether an address is reachable
+// shows only later, and can change.
 func (c Config) checkAddresses() error {
 	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkName("--zone", c.Zone), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
 	if kv.NodeOf(c.Node) != c.Node {
@@ -201,8 +207,8 @@ func checkMaxValueBytes(limit int64) error {
 	return nil
 }
 
-// The flags of the program need these types. So package main need not import the packages that they
-// come from.
+// The command-line flags need these types. The aliases save package main from importing the
+// packages that define them.
 type (
 	Tuning       = controller.Tuning
 	SlotFunction = store.SlotFunction
@@ -215,10 +221,11 @@ func ParseSlotFunction(name string) (SlotFunction, error) { return store.ParseSl
 // DefaultTuning is what the flags default to.
 func DefaultTuning() Tuning { return controller.DefaultTuning() }
 
-// TemporaryTuning is for a node whose data is soon thrown away: it starts fast, with small files.
+// TemporaryTuning returns the tuning for a node with short-lived data. It uses small files, so the
+// node starts quickly.
 func TemporaryTuning() Tuning {
 	tuning := DefaultTuning()
-	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
+	tuning.DiskStallTimeout = time.Minute // on a busy machine, a slow disk must not cause unknown outcomes
 	tuning.DiskReserveBytes, tuning.JournalBytes = 64<<10, 1<<20
 	return tuning
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/internal/httpserver"
 )
 
-// newServer makes the HTTP server for clients, whose connections limiter bounds, or for other nodes
-// (nil: no bound).
+// newServer creates an HTTP server for clients or for other nodes. The limiter bounds its
+// connections; the server for other nodes passes nil and has no bound.
 func newServer(handler http.Handler, cfg Config, limiter *httpserver.ConnectionLimiter, certificate certificateFunc) *httpserver.Server {
 	return httpserver.New(httpserver.Options{
 		Handler:       handler,
@@ -26,10 +26,10 @@ func newServer(handler http.Handler, cfg Config, limiter *httpserver.ConnectionL
 }
 
 const (
-	filesOfNode    = 64     // log, snapshots, listeners and connections of raft
-	minConnections = 32     // fewer connections are of no use
-	maxConnections = 16_000 // space for 10,000 watches that come from one address
-	// the client's connection, and one to the node that the request is forwarded to
+	filesOfNode    = 64     // reserved per node for its log, snapshots, listeners and Raft connections
+	minConnections = 32     // a server with fewer connections would be useless
+	maxConnections = 16_000 // enough for 10,000 watches from a single address
+	// A request needs the client's connection and a connection to the node that it is forwarded to.
 	filesPerRequest = 2
 )
 
@@ -43,9 +43,10 @@ func checkOpenFiles(limit uint64, nodes int) error {
 	return nil
 }
 
-// newConnectionLimiter bounds the connections of clients. It leaves the files that the nodes in
-// this process need, given their limit (0: unknown), and half of the memory budget. The limit must
-// have passed checkOpenFiles.
+// newConnectionLimiter creates the limiter for client connections. files is the process's limit on
+// open files, or 0 if that is unknown, and must have passed checkOpenFiles. The connection limit
+// leaves enough files for the given number of nodes in this process, and lets connections use at
+// most half of the memory budget.
 func newConnectionLimiter(files uint64, nodes int, memory *budget.Budget, log *slog.Logger) *httpserver.ConnectionLimiter {
 	connections := min(maxConnections, memory.Limit()/2/httpserver.ConnectionMemory)
 	if files != 0 {
@@ -63,7 +64,7 @@ func registerConnections(registerer prometheus.Registerer, limiter *httpserver.C
 		registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value(limiter.Counts())) }))
 	}
 	gauge("kvorum_client_connections", "Open connections of clients.", func() int { return limiter.Counts().Open })
-	gauge("kvorum_client_connections_limit", "Most of kvorum_client_connections: then idle ones make space for new ones.", limiter.Limit)
+	gauge("kvorum_client_connections_limit", "Upper limit of kvorum_client_connections. At the limit, idle connections are closed to make space for new ones.", limiter.Limit)
 	counter("kvorum_client_connections_evicted_total", "Connections of idle or slow clients that were closed to make space for new ones.", func(c httpserver.Counts) uint64 { return c.Evicted })
 	counter("kvorum_client_connections_refused_total", "Connections of clients that got 503 because all others had a request under way.", func(c httpserver.Counts) uint64 { return c.Refused })
 }

@@ -13,10 +13,11 @@ import (
 // dataCheckInterval is how often a node checks that its files are still in its data directory.
 const dataCheckInterval = time.Second
 
-// dataCheckLoop ends the node when its files are deleted, replaced or unmounted. It would
-// otherwise count for majorities with writes that no restart finds. It returns when ctx ends.
+// dataCheckLoop stops the node if its files are deleted, replaced or unmounted. Otherwise the node
+// would keep acknowledging writes, and counting towards majorities, with data that is gone after a
+// restart. It returns when ctx ends.
 func (n *Node) dataCheckLoop(ctx context.Context) {
-	directory, _ := os.Stat(n.cfg.DataDir) // without it, only a missing directory is noticed
+	directory, _ := os.Stat(n.cfg.DataDir) // if Stat fails, a missing directory is still noticed, but a replaced one is not
 	for await.Sleep(ctx, dataCheckInterval) {
 		if err := n.checkData(directory); err != nil && ctx.Err() == nil {
 			n.host.stopWrites()
@@ -33,7 +34,8 @@ func (n *Node) checkData(directory fs.FileInfo) error {
 		return err
 	}
 	for _, r := range n.replicas.All() {
-		// A removed replica leaves the set before its files are deleted.
+		// Ignore the error if the replica has left the set in the meantime, because the files of a
+		// removed replica are deleted on purpose.
 		if err := r.Controller().CheckFiles(); err != nil && n.replicas.Get(r.Controller().Shard()) == r {
 			return err
 		}

@@ -21,16 +21,16 @@ import (
 
 // DevConfig describes a whole cluster in one process, on loopback addresses.
 type DevConfig struct {
-	Listen       string // API of the router in front, host:port
+	Listen       string // API address of the router in front of the nodes, host:port
 	DataDir      string
-	Shards       int // of a new cluster
+	Shards       int // number of shards of a new cluster
 	Nodes        int
 	Replicas     uint32 // see Config
 	SlotFunction store.SlotFunction
 	Tuning       controller.Tuning // see Config
-	// MaxValueBytes, MemoryQuota (of the whole process), IdempotencyBytes, AllowedHosts,
-	// RequestTimeout, MaxRequests, MaxRequestBytes, Budget, DrainTime, ReplaceAfter, Timing,
-	// Metrics
+	// Limits holds settings for all nodes. These fields are used: MaxValueBytes, MemoryQuota (for
+	// the whole process), IdempotencyBytes, AllowedHosts, RequestTimeout, MaxRequests,
+	// MaxRequestBytes, Budget, DrainTime, ReplaceAfter, Timing and Metrics.
 	Limits  Config
 	Logger  *slog.Logger
 	Version string
@@ -82,7 +82,7 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
 		return nil, err
 	}
-	// before anything is written: most failed starts end here
+	// Listen before anything is written to disk, because most failed starts fail here.
 	front, err := cfg.Limits.Network.Listen(ctx, cfg.Listen)
 	if err != nil {
 		return nil, portError("listen", cfg.Listen, err)
@@ -94,7 +94,7 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 		return nil, errors.Join(err, front.Close())
 	}
 	if cfg.Limits.Budget == nil {
-		// one for all nodes: they share the process
+		// All nodes share one budget, because they share the process.
 		cfg.Limits.Budget = newBudget(cfg.Limits.MaxRequestBytes)
 	}
 	if cfg.Limits.Connections == nil {
@@ -112,10 +112,10 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 // addresses.
 type devListeners struct{ api, peers net.Listener }
 
-// openNodes starts the nodes. They create a cluster with each other, or go on with theirs, as those
-// of 'kvorum serve' do.
+// openNodes starts the nodes. Like nodes of 'kvorum serve', they either form a new cluster or
+// resume their existing cluster.
 func (d *Dev) openNodes(ctx context.Context, cfg DevConfig) error {
-	var listeners []devListeners // without those that a node has taken over
+	var listeners []devListeners // the listeners that no node has taken over yet
 	defer func() {
 		for _, l := range listeners {
 			l.close()
@@ -166,8 +166,8 @@ func (cfg DevConfig) nodeConfig(name string) Config {
 	node.Cluster, node.Node, node.ShardCount, node.SlotFunction = "dev", name, uint32(cfg.Shards), cfg.SlotFunction
 	node.DataDir, node.Replicas = filepath.Join(cfg.DataDir, name), cfg.Replicas
 	node.Tuning, node.Logger, node.Version = cfg.Tuning, cfg.Logger, cfg.Version
-	node.Metrics = nil         // the process has them once, beside the router's
-	nodes := uint64(cfg.Nodes) // they share the process
+	node.Metrics = nil         // process metrics are exported only once, by the router
+	nodes := uint64(cfg.Nodes) // the nodes divide the memory of the process
 	if node.MemoryQuota > 0 {
 		node.MemoryQuota = max(node.MemoryQuota/nodes, 1)
 	}
@@ -188,7 +188,7 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 	stack.Router.Seeds, stack.Router.Addresses, stack.Router.ShardCount = d.Nodes[0].cfg.Join, d.Nodes[0].cfg.Addresses, uint32(cfg.Shards)
 	stack.health.needsAll = true
 	stack.API.Gatherer = gatherers
-	stack.API.HostsEverywhere = true // it may run in a container whose port is published on loopback
+	stack.API.HostsEverywhere = true // check Host on all addresses: a container's port may be published on loopback
 	d.router = startRouter(limits, stack, front, &protection{})
 	d.router.tasks.loop(d.Nodes[0].InitCluster)
 }
@@ -204,7 +204,7 @@ func (d *Dev) SetMaxRequests(requests int64) {
 	}
 }
 
-// Wait returns the first node's error after which the cluster must not go on, or nil when ctx ends.
+// Wait returns the first fatal error of any node, or nil when ctx ends.
 func (d *Dev) Wait(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -220,8 +220,8 @@ func (d *Dev) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Close stops the router, then all nodes at once. There is nobody left to hand leadership to, so it
-// does not wait for that.
+// Close stops the router, and then all nodes concurrently. It does not transfer leadership, because
+// no node remains that could take over.
 func (d *Dev) Close(ctx context.Context) error {
 	d.once.Do(func() { d.closeErr = d.close(ctx) })
 	return d.closeErr

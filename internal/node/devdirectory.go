@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// devFile remembers what a dev data directory was made with. It is the first file in the directory.
+// devFile records the numbers of shards and nodes of a dev data directory. It is the first file
+// that is created in the directory.
 const devFile = "dev.json"
 
 type devSize struct {
@@ -20,9 +21,10 @@ type devSize struct {
 	Nodes  int `json:"nodes"`
 }
 
-// claimDevDirectory checks that the directory holds a cluster of the size want, or makes an empty
-// or missing one so. More nodes than before may join. It changes no other directory. Other users of
-// the machine have no access to it afterwards; where that is not possible each node says so.
+// claimDevDirectory checks that directory holds a dev cluster of the wanted size, or initializes
+// the directory if it is empty or missing. The number of nodes may grow. Any other directory is
+// refused and left unchanged. It also tries to make the directory private to this user; if that
+// fails, each node reports it.
 func claimDevDirectory(directory string, want devSize) error {
 	if err := checkDevDirectory(directory, want); err != nil {
 		return err

@@ -19,17 +19,18 @@ import (
 )
 
 const (
-	// startupPeriod is for how long after its start a server is ready only with all its shards, so
-	// that whoever starts a cluster can wait for all of it.
+	// startupPeriod is the time after its start during which a server is ready only if all its
+	// shards are. This lets whoever starts a cluster wait until the whole cluster works.
 	startupPeriod = 5 * time.Second
-	// contactFresh is for how long it counts that a shard was reached.
+	// contactFresh is how long a successful contact with a shard is cached.
 	contactFresh = time.Second
 	// probeTimeout is how long a replica may take to report its status.
 	probeTimeout = 500 * time.Millisecond
 )
 
-// health decides whether a server should get requests. Neither an election nor the loss of some
-// shards counts: they affect all servers alike, and would empty the pool of a load balancer.
+// health decides whether a server should get requests. An election, or the loss of some shards,
+// does not make a server unready. Such events affect all servers alike, so a load balancer would be
+// left with no server at all.
 type health struct {
 	healthConfig
 	node        string
@@ -43,9 +44,10 @@ type health struct {
 // healthConfig is what differs between a node and a router. All fields are optional.
 type healthConfig struct {
 	replicas *replica.Set    // nil: a standalone router
-	waiting  func() string   // what the node waits for before it has joined; "": nothing
+	waiting  func() string   // what the node is waiting for in order to join; "" once it has joined
 	notReady func() []string // further reasons why the server should get no requests
-	// needsAll makes a router ready only when every replica is: kvorum dev starts all of them.
+	// needsAll makes a router ready only when every replica is ready. It is set for kvorum dev,
+	// which starts all replicas itself.
 	needsAll bool
 }
 
@@ -77,7 +79,8 @@ func (h *health) NotReady(ctx context.Context) []string {
 	return reasons
 }
 
-// ofServer gives the reasons that concern no single replica.
+// ofServer returns the reasons for not being ready that concern the whole server rather than one
+// replica.
 func (h *health) ofServer() (reasons []string) {
 	if h.notReady != nil {
 		reasons = h.notReady()
@@ -89,7 +92,7 @@ func (h *health) ofReplica(ctx context.Context, local *replica.Replica, isStarti
 	reasons, shard := local.NotReady(), local.Controller().Shard()
 	if !isStarting && slices.Equal(reasons, []string{controller.NotCaughtUp}) &&
 		!h.anyMajority(ctx, []wire.Shard{shard}, func(*wire.NodeStatus) bool { return true }) {
-		return nil // it cannot catch up, and no other node serves this shard either
+		return nil // the shard has no majority, so the replica cannot catch up and no other node would do better
 	}
 	if len(h.locals()) > 1 {
 		for i, reason := range reasons {
@@ -99,7 +102,8 @@ func (h *health) ofReplica(ctx context.Context, local *replica.Replica, isStarti
 	return reasons
 }
 
-// ofShard gives no reason if the shard has a leader and a majority of ready replicas.
+// ofShard returns why a shard is not ready, or nil if it has a leader and a majority of ready
+// replicas. With needsAll, all replicas must be ready.
 func (h *health) ofShard(ctx context.Context, shard wire.Shard) []string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -133,9 +137,10 @@ func (h *health) reachesAnyShard(ctx context.Context) bool {
 	return reached
 }
 
-// anyMajority reports whether most replicas of one of the shards answer with a status that counts.
-// It returns as soon as they have. The other calls end by themselves within probeTimeout:
-// cancelling them would close their connections.
+// anyMajority reports whether, in at least one of the shards, a majority of the replicas answers
+// with a status for which counts returns true. It returns as soon as that is the case. The
+// remaining calls are left to finish or to time out after probeTimeout, because cancelling them
+// would close their connections.
 func (h *health) anyMajority(ctx context.Context, shards []wire.Shard, counts func(*wire.NodeStatus) bool) bool {
 	var targets []kv.Target
 	missing := map[wire.Shard]int{}
@@ -143,7 +148,7 @@ func (h *health) anyMajority(ctx context.Context, shards []wire.Shard, counts fu
 		replicas := h.dir.Targets(shard)
 		targets, missing[shard] = append(targets, replicas...), len(replicas)/2+1
 	}
-	counted := make(chan *kv.Target, len(targets)) // nil: one that does not count
+	counted := make(chan *kv.Target, len(targets)) // receives nil for a replica that does not count
 	for _, to := range targets {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
@@ -165,7 +170,7 @@ func (h *health) anyMajority(ctx context.Context, shards []wire.Shard, counts fu
 	return false
 }
 
-// reasonsOfEach checks all items at once.
+// reasonsOfEach calls check for all items concurrently, and concatenates the results.
 func reasonsOfEach[T any](items []T, check func(T) []string) []string {
 	reasons := make([][]string, len(items))
 	var calls sync.WaitGroup
@@ -176,8 +181,9 @@ func reasonsOfEach[T any](items []T, check func(T) []string) []string {
 	return slices.Concat(reasons...)
 }
 
-// NotReplicated names the shards that wait for a voter on this node: those that count on its vote,
-// and those with too few voters.
+// NotReplicated returns a reason for each shard that needs a voter on this node but has none here
+// yet. A shard needs a voter here if the slot table lists this node as one, or if the shard has too
+// few voters.
 func (h *health) NotReplicated() (reasons []string) {
 	routing, self := h.dir.Routing(), h.dir.Self()
 	if routing.Table.Version == 0 || h.replicas != nil && self == nil {
@@ -196,8 +202,9 @@ func (h *health) NotReplicated() (reasons []string) {
 	return reasons
 }
 
-// NotLeader says why the node does not lead the shard with this number, or any shard for "". A
-// leader must have applied an entry of its term.
+// NotLeader returns nil if this node leads the shard with the given number, or any shard if shard
+// is "". Otherwise it returns the reason. A replica counts as the leader only once it has applied
+// an entry of its own term.
 func (h *health) NotLeader(shard string) []string {
 	if h.replicas == nil {
 		return []string{"a router leads no shard"}

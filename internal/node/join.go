@@ -39,12 +39,13 @@ func (n *Node) InitCluster(ctx context.Context) {
 	}
 }
 
-// missedTime is for how long a call for a replica that this node does not have counts: the replicas
-// of a cluster without a leader call once in an election.
+// missedTime is how long the node remembers a call to a replica that it does not have. It must
+// cover the time between two elections, because the replicas of a shard without a leader call only
+// once per election.
 const missedTime = 10 * time.Second
 
-// missedBy is the node of a replica that has looked for one which this node does not have, and its
-// cluster's id; "" if there is none.
+// missedBy returns the name and cluster id of a node that has recently tried to reach a replica
+// that this node does not have. It returns "" if there is no such node.
 func (n *Node) missedBy() (node, clusterID string) {
 	by, _ := n.port.MissedBy(missedTime)
 	return kv.NodeOf(by.Node), by.ClusterID
@@ -74,7 +75,7 @@ func (n *Node) join(ctx context.Context) error {
 	return n.stayMember(ctx)
 }
 
-// stayMember does what a member of a cluster does all the time, until ctx ends.
+// stayMember runs the background loops of a node that has joined its cluster, until ctx ends.
 func (n *Node) stayMember(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// managerHost implements manager.Host. Init and Invite are those of the member.
+// managerHost implements manager.Host. Init and Invite come from the embedded Member.
 type managerHost struct {
 	*membership.Member
 	cfg      *Config
@@ -19,7 +19,8 @@ type managerHost struct {
 	capacity *capacity
 }
 
-// Waiting says what the node waits for before it has joined its cluster; "" if it has.
+// Waiting says what the node is waiting for in order to join its cluster. It returns "" once the
+// node has joined and opened its replicas.
 func (h managerHost) Waiting() string {
 	if h.replicas.hasJoined.Load() {
 		return ""
@@ -34,7 +35,8 @@ func (h managerHost) Describe(table wire.Table, self *wire.Node) wire.NodeReport
 	report := wire.NodeReport{
 		Name: h.cfg.Node, Disk: h.Disk(), Version: h.cfg.Version, TableVersion: table.Version,
 		Quota: h.cfg.MemoryQuota, Capacity: h.capacity.bytes(), DiskState: h.disk.State().String(), StaleJoin: h.staleJoin(table),
-		// In this order: a replica that a joined node does not have counts as lost.
+		// Joined must be evaluated before Has. The manager treats a replica that is missing from a
+		// joined node as lost, so Has must not date from before the node joined.
 		Joined: h.Waiting() == "", Has: h.replicas.has(),
 	}
 	if self != nil {
@@ -44,8 +46,9 @@ func (h managerHost) Describe(table wire.Table, self *wire.Node) wire.NodeReport
 	return report
 }
 
-// staleJoin returns the addresses in Config.Join of first nodes that have left the cluster. Other
-// addresses are not judged: they may be further names of present nodes.
+// staleJoin returns the addresses in Config.Join that belonged to initial nodes which have since
+// left the cluster. It says nothing about other unknown addresses, because they may be aliases of
+// current nodes.
 func (h managerHost) staleJoin(table wire.Table) (stale []string) {
 	plan, _ := h.Plan()
 	if len(table.Shards) < len(plan.Shards) {

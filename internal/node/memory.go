@@ -10,16 +10,16 @@ import (
 	"github.com/kvorum/kvorum/internal/memlimit"
 )
 
-// fallbackMemory is assumed where nothing tells how much there is.
+// fallbackMemory is assumed if the amount of memory cannot be determined.
 const fallbackMemory = 2 << 30
 
-// AvailableMemory is what this process may use, in bytes: GOMEMLIMIT, the limits of its container
-// and of the groups above it, or the machine's memory, whichever is least.
+// AvailableMemory returns how many bytes this process may use. That is the smallest of GOMEMLIMIT,
+// the limits of its cgroup and the parent cgroups, and the machine's memory.
 func AvailableMemory() uint64 {
 	limit := memlimit.Find(os.DirFS("/"))
 	if os.Getenv("GOMEMLIMIT") != "" {
-		// The runtime has read it at the start, and TuneCollector leaves it. "off" is the greatest
-		// number.
+		// The runtime parsed GOMEMLIMIT at startup, and TuneCollector does not override it. The
+		// value "off" is reported as math.MaxInt64.
 		if given := uint64(debug.SetMemoryLimit(-1)); given < math.MaxInt64 && (limit == 0 || given < limit) {
 			return given
 		}
@@ -30,24 +30,24 @@ func AvailableMemory() uint64 {
 	return limit
 }
 
-// MemoryPlan divides the memory of a process, in bytes. The parts fit together: see
-// docs/configuration.md.
+// MemoryPlan says how the memory of a process is divided, in bytes. docs/configuration.md explains
+// how the parts add up.
 type MemoryPlan struct {
 	Available uint64
-	// data and idempotency keys, see Config.withMemory; as much again for a snapshot that is
-	// restored aside
+	// Rows is for data and idempotency keys; see Config.withMemory. The plan leaves the same amount
+	// free again, because a snapshot is restored while the old data is still in memory.
 	Rows        uint64
-	Requests    uint64 // the default of --max-request-bytes: what clients make the process hold
-	Replication uint64 // log entries on their way: queue, messages, and their copies
-	Heap        uint64 // from here on the garbage collector works as hard as it must
+	Requests    uint64 // memory held for clients; the default of --max-request-bytes
+	Replication uint64 // log entries in transit: the queue, the messages, and their copies
+	Heap        uint64 // the soft memory limit of the Go runtime
 }
 
 // Parts of the memory.
 const (
 	programMemory  = 32 << 20 // the program itself, its threads and tables
-	maxRequestPart = 1 << 30  // more would not make a node faster
+	maxRequestPart = 1 << 30  // upper limit of Requests and Replication; more would not make a node faster
 
-	maxIdempotencyBytes = 64 << 20 // by default; a million keys in the time that they are kept
+	maxIdempotencyBytes = 64 << 20 // upper limit of the default; enough to retain about a million idempotency keys
 )
 
 // PlanMemory divides what is available.
@@ -58,14 +58,14 @@ func PlanMemory(available uint64) MemoryPlan {
 		Rows:        free / 7 * 2,
 		Requests:    min(free/8, maxRequestPart),
 		Replication: min(free/8, maxRequestPart),
-		// the rest: the program's file, the page cache of the log
+		// The remaining eighth is left for the executable and for the page cache of the log.
 		Heap: available - available/8,
 	}
 }
 
-// withMemory sets the memory limits that are 0, for one of this number of nodes in the process.
-// Idempotency keys have their own part besides the quota, which is for data. A larger limit for
-// them is lowered to half of what rows may take.
+// withMemory fills in the memory limits that are 0, for a node that is one of the given number of
+// nodes in the process. The node's part of p.Rows is divided between idempotency keys and the quota
+// for data. A configured IdempotencyBytes is lowered to half of that part if it is larger.
 func (c Config) withMemory(p MemoryPlan, nodes uint64) Config {
 	rows := p.Rows / nodes
 	switch most := rows / 2; {
@@ -82,7 +82,7 @@ func (c Config) withMemory(p MemoryPlan, nodes uint64) Config {
 	return c
 }
 
-// newBudget makes the budget of a process, of so many bytes (0: by the plan).
+// newBudget creates the memory budget of a process. If bytes is 0, the size comes from PlanMemory.
 func newBudget(bytes int64) *budget.Budget {
 	if bytes <= 0 {
 		bytes = int64(PlanMemory(AvailableMemory()).Requests)

@@ -8,10 +8,11 @@ import (
 	"github.com/kvorum/kvorum/internal/membership"
 )
 
-// addReplica makes a replica of a shard that exists, and returns its id in Raft. If the node has
-// made one for the same configuration already, it returns that one's: an earlier request for it may
-// not have got its reply. One of another configuration may have been a member and been removed. It
-// must not come back, and removalLoop deletes it.
+// addReplica creates a replica of an existing shard, and returns its Raft id. If the node has
+// already created a replica for the same configuration, addReplica returns that replica's id,
+// because the reply to an earlier request may have been lost. A replica that was created for a
+// different configuration is not reused, because it may have been a member and been removed, and
+// must not come back. In that case addReplica fails until removalLoop has deleted the old replica.
 func (h *replicaHost) addReplica(wanted wire.NewReplica) (id string, err error) {
 	h.making.Lock()
 	defer h.making.Unlock()
@@ -25,7 +26,7 @@ func (h *replicaHost) addReplica(wanted wire.NewReplica) (id string, err error) 
 		if !has.Joined || has.Configuration != wanted.Configuration {
 			return "", fmt.Errorf("node %s still has replica %s of shard %d: try again when it is deleted", h.cfg.Node, has.ID, wanted.Shard)
 		}
-		if h.replicas.Get(wanted.Shard) == nil { // it could not be opened the last time
+		if h.replicas.Get(wanted.Shard) == nil { // the earlier attempt recorded the replica, but failed to open it
 			return has.ID, h.makeReplica(has, nil)
 		}
 		return has.ID, nil
@@ -38,7 +39,7 @@ func (h *replicaHost) addReplica(wanted wire.NewReplica) (id string, err error) 
 	return made.ID, nil
 }
 
-// has are the Raft ids of the node's replicas, by shard.
+// has returns the Raft ids of the node's replicas, by shard.
 func (h *replicaHost) has() map[wire.Shard]string {
 	has := map[wire.Shard]string{}
 	for _, made := range h.member.Replicas() {

@@ -18,19 +18,20 @@ import (
 // certificateInterval is how often the files of certificates are read again.
 const certificateInterval = time.Second
 
-// certificateFunc returns the certificate for a client.
+// certificateFunc returns the server certificate to present to a client.
 type certificateFunc = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 
-// protection is the TLS of a running node or router.
+// protection holds the TLS configuration of a running node or router.
 type protection struct {
 	api       certificateFunc       // nil: clients use no TLS
 	peers     *peer.Security        // nil: nodes use no TLS
-	files     []*access.Certificate // all of the user
-	peerFiles *access.Certificate   // nil: none for nodes
+	files     []*access.Certificate // all certificates that the user has supplied
+	peerFiles *access.Certificate   // the user's certificate for connections between nodes; nil if there is none
 }
 
-// newProtection reads the user's certificates. Without one for the API, a certificate that is
-// signed by the secret protects tokens that come from other machines.
+// newProtection loads the user's certificates. If the API is reachable from other machines and has
+// no certificate, it uses a certificate signed with the cluster secret, so that tokens do not
+// travel in clear text.
 func newProtection(s Security, api net.Listener, metrics prometheus.Registerer) (*protection, error) {
 	p := &protection{}
 	switch {
@@ -59,7 +60,7 @@ func newProtection(s Security, api net.Listener, metrics prometheus.Registerer) 
 		p.peers = p.peers.Optional()
 	}
 	if p.peers != nil && s.LogPeerKeys {
-		p.peers.LogKeys(os.Stderr) // at once: a key that comes after its data is of no use
+		p.peers.LogKeys(os.Stderr) // write directly, bypassing the log's queue: a key is useless if it arrives after its traffic
 	}
 	return p, nil
 }
@@ -71,7 +72,7 @@ func (p *protection) add(c *access.Certificate, flag string, metrics prometheus.
 	}, func() float64 { return time.Until(c.Expires()).Seconds() }))
 }
 
-// notReady names the certificates that others would refuse.
+// notReady returns a reason for each certificate that peers or clients would refuse.
 func (p *protection) notReady() (reasons []string) {
 	for _, c := range p.files {
 		if err := c.Check(); err != nil {
@@ -81,8 +82,8 @@ func (p *protection) notReady() (reasons []string) {
 	return reasons
 }
 
-// startReloading follows the files until ctx ends. Nobody waits for its goroutines: the files may
-// be on a file system that hangs.
+// startReloading rereads the certificate files periodically until ctx ends. Its goroutines are not
+// waited for at shutdown, because the files may be on a file system that hangs.
 func (p *protection) startReloading(ctx context.Context, log *slog.Logger) {
 	for _, c := range p.files {
 		go reloadLoop(ctx, c, log)
@@ -102,9 +103,11 @@ func reloadLoop(ctx context.Context, c *access.Certificate, log *slog.Logger) {
 	}
 }
 
-// suspendWhileRefused ends the node's connections while most nodes refuse its certificate. Over its
-// old connections it would keep leading, but get no new ones for forwarded writes. If the other
-// certificates have expired, too, the old connections are all that works, and stay.
+// suspendWhileRefused keeps the node's peer connections closed while a majority of the nodes
+// refuses its certificate. Otherwise the node would stay the leader over its existing connections,
+// while other nodes could not open new connections to forward writes to it. If the other nodes'
+// certificates have expired too, the existing connections are kept, because they are the only ones
+// that still work.
 func (n *Node) suspendWhileRefused(ctx context.Context, own *access.Certificate) {
 	for await.Sleep(ctx, certificateInterval) {
 		n.security.Suspend(own.Check() != nil && n.isRefusedByMost(ctx))

@@ -10,8 +10,9 @@ import (
 // readyPause is the time between two checks of a server that is starting.
 const readyPause = 20 * time.Millisecond
 
-// AwaitReady waits until /v1/health/ready would answer 200. It returns the error that ends the
-// node, or that of ctx with what is still missing.
+// AwaitReady waits until /v1/health/ready would answer 200. If the node fails first, it returns
+// that error. If ctx ends first, it returns ctx's error together with the reasons why the node is
+// not ready.
 func (n *Node) AwaitReady(ctx context.Context) error { return n.stack.awaitReady(ctx, n.Wait) }
 
 // AwaitReady is like Node.AwaitReady.
@@ -23,7 +24,8 @@ func (d *Dev) AwaitReady(ctx context.Context) error { return d.router.stack.awai
 
 func (s *Stack) awaitReady(ctx context.Context, awaitFailure func(context.Context) error) error {
 	for {
-		// The check has timeouts of its own. If ctx ended it, it would give wrong reasons.
+		// The check has its own timeouts. If ctx could cancel it, it would report misleading
+		// reasons.
 		reasons := s.health.NotReady(context.WithoutCancel(ctx))
 		if len(reasons) == 0 {
 			return nil

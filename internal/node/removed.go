@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// how often a node looks for replicas that are no members any more
+	// removedInterval is how often a node looks for replicas that are no longer members of their
+	// shard.
 	removedInterval = time.Second
-	// how long a new replica may wait until it becomes a member: longer than a request to add it
-	// takes
+	// unusedTime is how long a new replica is kept while it waits to become a member. It is longer
+	// than a request to add a member can take.
 	unusedTime = 30 * time.Second
 )
 
@@ -31,8 +32,9 @@ func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers)
 			h.cfg.Logger.Debug("an unused directory could not be deleted yet", "error", err)
 		}
 		for _, made := range h.member.Replicas() {
-			// One that is not open waits for its split snapshot, see reopenReplicas. Nobody may
-			// have it any more.
+			// Also check replicas that are not open. Such a replica is waiting for its split
+			// snapshot (see reopenReplicas), which may no longer exist if the replica has been
+			// removed.
 			if r := h.replicas.Get(made.Shard); !made.Removed && (r != nil && r.Controller().IsMember() || !h.wasRemoved(ctx, members, made, unused)) {
 				continue
 			}
@@ -43,9 +45,10 @@ func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers)
 	}
 }
 
-// wasRemoved reports whether a committed configuration that is newer than the replica does not have
-// it. What the replica itself knows does not count: raft uses configurations before they are
-// committed, and such an entry may be taken back.
+// wasRemoved asks the shard for its committed configuration, and reports whether that shows the
+// replica to be no longer needed. The replica's own view of the configuration is not enough,
+// because Raft uses a configuration before it is committed, and an uncommitted entry can be
+// overwritten.
 func (h *replicaHost) wasRemoved(ctx context.Context, members committedMembers, made membership.Replica, unused unusedReplicas) bool {
 	committed, err := members(ctx, made.Shard)
 	if err != nil {
@@ -55,8 +58,8 @@ func (h *replicaHost) wasRemoved(ctx context.Context, members committedMembers, 
 	return unused.isRemoved(made, committed, time.Now())
 }
 
-// unusedReplicas are replicas that were never members of their shard, by id, and since when they
-// could be.
+// unusedReplicas tracks replicas that were created but not yet added to their shard. It maps a
+// replica's id to the time when it was first seen in that state.
 type unusedReplicas map[string]time.Time
 
 // isRemoved reports whether a replica is not needed any more.
@@ -66,19 +69,19 @@ func (u unusedReplicas) isRemoved(made membership.Replica, committed store.Confi
 		return false
 	case committed.Index > made.Configuration:
 		return true
-	case committed.Index < made.Configuration || !made.Joined: // it was a member from the beginning
+	case committed.Index < made.Configuration || !made.Joined: // the configuration is older than the replica, or the replica is an initial member
 		return false
 	}
-	// It was made for this configuration, and not added yet. Perhaps it never will be: the plan may
-	// have changed since.
+	// The replica was created for this configuration, but has not been added yet. It may never be
+	// added, because the plan may have changed in the meantime.
 	if _, known := u[made.ID]; !known {
 		u[made.ID] = now
 	}
 	return now.Sub(u[made.ID]) > unusedTime
 }
 
-// drop closes a replica and deletes its data. The note comes first: after a crash the replica must
-// not be opened again.
+// drop closes a replica and deletes its data. It first records the removal durably, so that the
+// replica is not opened again after a crash.
 func (h *replicaHost) drop(ctx context.Context, made membership.Replica) error {
 	h.making.Lock()
 	defer h.making.Unlock()
@@ -88,7 +91,8 @@ func (h *replicaHost) drop(ctx context.Context, made membership.Replica) error {
 	if err := h.member.SetRemoved(made.Shard, made.ID); err != nil {
 		return err
 	}
-	// A newer replica may have taken its place meanwhile: see removeOtherPrepared.
+	// Compare the ids, because a newer replica of the shard may have replaced this one in the
+	// meantime. See removeOtherPrepared.
 	if r := h.replicas.Get(made.Shard); r != nil && r.Controller().ID() == made.ID {
 		h.replicas.Remove(r)
 		h.peerAPI.Remove(made.Shard)
@@ -105,9 +109,9 @@ func (h *replicaHost) drop(ctx context.Context, made membership.Replica) error {
 	return nil
 }
 
-// deleteAfterFailure deletes directories of replicas that an error of the disk has kept from being
-// recorded. A record whose write has failed may be on the disk all the same, so it is replaced
-// first.
+// deleteAfterFailure deletes the directories of replicas that could not be recorded because of a
+// disk error. It first rewrites the node's record, because the failed write may have reached the
+// disk anyway, and the record on disk must not list a deleted directory.
 func (h *replicaHost) deleteAfterFailure() error {
 	if !h.dirs.hasUnrecorded.Load() {
 		return nil

@@ -19,7 +19,7 @@ import (
 type replicaDirs struct {
 	root          string
 	member        *membership.Member
-	hasUnrecorded atomic.Bool // a directory may be left that the record does not have
+	hasUnrecorded atomic.Bool // set if a directory may exist that the record does not list
 }
 
 // path is the data directory of the replica of a shard.
@@ -44,8 +44,9 @@ func shardOfDirectory(name string) (shard wire.Shard, ok bool) {
 	return wire.Shard(parsed), ok && err == nil
 }
 
-// create makes the directory of a replica, with only its identity, and records the replica. The
-// directory gets other files only afterwards, so deleteUnrecorded can tell that it was never used.
+// create creates the directory of a replica, containing only its identity file, and then records
+// the replica. Other files are added only after that, so deleteUnrecorded can tell that an
+// unrecorded directory was never used.
 func (d *replicaDirs) create(cfg controller.Config, made membership.Replica) error {
 	err := controller.MakeDirectory(cfg)
 	if err == nil {
@@ -57,8 +58,9 @@ func (d *replicaDirs) create(cfg controller.Config, made membership.Replica) err
 	return err
 }
 
-// deleteRemains deletes what is left of a shard's replica that was removed: a crash or an error of
-// the disk may have come before the end. The caller holds making, or nothing else runs yet.
+// deleteRemains deletes whatever is left of a shard's removed replica, for example after a crash or
+// a disk error interrupted an earlier deletion. The caller must hold replicaHost.making, unless the
+// node is still starting and nothing else runs.
 func (d *replicaDirs) deleteRemains(shard wire.Shard) error {
 	if _, has := d.member.Replica(shard); has {
 		return nil // the directory is that of a newer replica
@@ -66,8 +68,9 @@ func (d *replicaDirs) deleteRemains(shard wire.Shard) error {
 	return os.RemoveAll(d.path(shard))
 }
 
-// deleteUnrecorded deletes directories of replicas that were made and not recorded. The node may
-// never get another replica of their shards. The record on the disk must be that in memory.
+// deleteUnrecorded deletes the directories of replicas that were created but never recorded.
+// Nothing else would delete them, because the node may never get another replica of those shards.
+// The record on disk must match the record in memory.
 func (d *replicaDirs) deleteUnrecorded() error {
 	entries, err := os.ReadDir(d.root)
 	for _, e := range entries {

@@ -30,13 +30,14 @@ type replicaHost struct {
 	snapshots firstSnapshots
 	tasks     *tasks
 	port      *peer.Server
-	// shared has what is the same for all replicas, and known before the node has joined.
+	// shared holds the settings that are the same for all replicas and are known before the node
+	// has joined.
 	shared controller.Config
 
 	making    sync.Mutex    // held while a replica is made or deleted
-	closing   bool          // no replica is made any more; guarded by making
+	closing   bool          // set once no more replicas may be created; guarded by making
 	hasJoined atomic.Bool   // openAll has succeeded
-	splits    chan struct{} // one token: see noteSplit
+	splits    chan struct{} // wakes splitLoop; has a buffer of one
 }
 
 // openAll opens the node's replicas, and creates those that a new cluster begins with.
@@ -64,8 +65,9 @@ func (h *replicaHost) openAll() error {
 	return nil
 }
 
-// checkAtStart checks that a replica's directory exists, and also its files if the replica may have
-// to wait for a split. The journal would fill up if it could not move entries there.
+// checkAtStart checks that a replica's directory exists. If the replica may have to wait for a
+// split before it can be opened, its files are checked now as well, because the journal would fill
+// up if it could not move entries into them.
 func (h *replicaHost) checkAtStart(made membership.Replica) error {
 	if made.Removed {
 		return nil
@@ -80,8 +82,9 @@ func (h *replicaHost) checkAtStart(made membership.Replica) error {
 	return controller.CheckPrepared(cfg)
 }
 
-// reopenReplicas opens the replicas that the node has made before. Those of shards that were made
-// by a split, and have no snapshot yet, wait for their split snapshot: see splitLoop.
+// reopenReplicas opens the replicas that the node created in earlier runs. It skips replicas that
+// came from a split and have no snapshot of their own yet. splitLoop opens those once their split
+// snapshot is available.
 func (h *replicaHost) reopenReplicas() error {
 	if err := h.dirs.deleteUnrecorded(); err != nil {
 		h.dirs.hasUnrecorded.Store(true)
@@ -90,7 +93,7 @@ func (h *replicaHost) reopenReplicas() error {
 	for _, made := range h.member.Replicas() {
 		directory := h.dirs.path(made.Shard)
 		switch {
-		case h.replicas.Get(made.Shard) != nil: // made a moment ago
+		case h.replicas.Get(made.Shard) != nil: // openAll has just created it
 			continue
 		case made.Removed:
 			if err := h.dirs.deleteRemains(made.Shard); err != nil {
@@ -116,8 +119,9 @@ func (h *replicaHost) reopenReplicas() error {
 	return nil
 }
 
-// makeReplica opens a replica of this node; the first time it makes it, durably noted before it may
-// vote. first is the first state of a shard that was made by a split, if it is needed.
+// makeReplica opens a replica of this node. If the replica is new, it first creates the directory
+// and durably records the replica, so that the record exists before the replica can vote. first is
+// the initial state of a shard that came from a split, or nil if that is not needed.
 func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) error {
 	cfg, err := h.replicaConfig(made)
 	if err != nil {
@@ -132,12 +136,13 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 		}
 		return h.openReplica(cfg)
 	}
-	if h.dirs.hasUnrecorded.Load() { // the disk may have a record of the directory: see deleteAfterFailure
+	if h.dirs.hasUnrecorded.Load() { // the record on disk may list the directory that is deleted below; see deleteAfterFailure
 		if err := h.member.Rewrite(); err != nil {
 			return err
 		}
 	}
-	// A crash may have come between the two next steps, and left a directory under another id.
+	// An earlier attempt may have crashed between creating the directory and recording the replica,
+	// leaving a directory with a different replica id.
 	if err := os.RemoveAll(cfg.DataDir); err != nil {
 		return err
 	}
@@ -154,7 +159,7 @@ func (h *replicaHost) checkDirectory(shard wire.Shard) error {
 	return nil
 }
 
-// leadFirst has this node's replica call the first election of a new shard.
+// leadFirst makes this node's replica start the first election of a new shard.
 func (h *replicaHost) leadFirst(shard wire.Shard) {
 	if r := h.replicas.Get(shard); r != nil { // else the node is stopping
 		h.tasks.running.Go(r.Controller().LeadFirst)
@@ -199,7 +204,8 @@ func (h *replicaHost) openReplica(config controller.Config) error {
 	return nil
 }
 
-// memoryUsed is what the replicas use of the memory quota, without that of one shard.
+// memoryUsed returns how much of the memory quota the node's replicas use, not counting the replica
+// of the shard except.
 func (h *replicaHost) memoryUsed(except wire.Shard) (bytes uint64) {
 	for _, r := range h.replicas.All() {
 		if r.Controller().Shard() != except {
@@ -209,7 +215,7 @@ func (h *replicaHost) memoryUsed(except wire.Shard) (bytes uint64) {
 	return bytes
 }
 
-// handOver transfers the leaderships of this node to others, all at once.
+// handOver concurrently transfers the leadership of all shards that this node leads to other nodes.
 func (h *replicaHost) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -221,7 +227,7 @@ func (h *replicaHost) handOver(ctx context.Context) {
 		}
 		transfers.Go(func() {
 			if err := c.TransferLeadership(ctx, ""); err != nil {
-				h.cfg.Logger.Warn("leadership not handed over; the others will elect", "shard", c.Shard(), "error", err)
+				h.cfg.Logger.Warn("leadership not handed over; the other replicas will elect a leader", "shard", c.Shard(), "error", err)
 			}
 		})
 	}

@@ -22,14 +22,15 @@ import (
 // defaults of Config.
 type RouterConfig struct {
 	Cluster string
-	Name    string   // among routers; default: drawn
+	Name    string   // distinguishes this router from others; default: a random name
 	Seeds   []string // peer addresses (host:port) of any nodes of the cluster
 	Listen  string   // API address, host:port
-	Zone    string   // reads go to its replicas first; "": none
+	Zone    string   // reads prefer replicas in this zone; "" means no preference
 
 	AllowedHosts []string // see Config
 
-	// admin socket, path or host:port; "": there is no HAProxy to keep in step
+	// HAProxySocket is the admin socket of the HAProxy that the router keeps up to date, as a path
+	// or host:port. It is "" if there is no HAProxy.
 	HAProxySocket string
 
 	MaxValueBytes   int64
@@ -39,14 +40,14 @@ type RouterConfig struct {
 	Timing          Timing
 
 	Logger  *slog.Logger
-	Metrics []prometheus.Collector // of the process, shown beside the router's own
+	Metrics []prometheus.Collector // metrics of the process, exported together with the router's own
 
 	Security Security
 	Network  Network // default: sockets
 }
 
-// Router is a running standalone router: the API for any key, and HAProxy's configuration kept up
-// to date. Its goroutines start in OpenRouter, and Close waits for them.
+// Router is a running standalone router. It serves the API for all keys, and keeps HAProxy's
+// configuration up to date. Its goroutines start in OpenRouter, and Close waits for them.
 type Router struct {
 	stack   *Stack
 	server  *httpserver.Server
@@ -103,10 +104,11 @@ func (r *Router) SetMaxRequests(requests int64) { r.stack.API.SetMaxRequests(max
 // APIAddress is where the router listens.
 func (r *Router) APIAddress() string { return r.address }
 
-// Wait returns the error after which the router must end, or nil when ctx ends.
+// Wait returns the router's first fatal error, or nil when ctx ends.
 func (r *Router) Wait(ctx context.Context) error { return r.tasks.wait(ctx) }
 
-// Close ends requests under way, within ctx, and then the rest.
+// Close waits for the requests in progress to finish, at most until ctx ends, and then stops the
+// router.
 func (r *Router) Close(ctx context.Context) error {
 	r.once.Do(func() {
 		if err := r.server.Shutdown(ctx); err != nil {

@@ -45,8 +45,9 @@ func (s *tableSaver) run(ctx context.Context) {
 	}
 }
 
-// pauseUnlessTokensChange waits for tableInterval, as several changes often come together. Tokens
-// are stored at once: after a restart without shard 0, the stored ones count.
+// pauseUnlessTokensChange waits for tableInterval, because changes of the table often come in
+// bursts. It returns early if the tokens change. Tokens must be stored immediately, because a node
+// that restarts and cannot reach shard 0 authenticates clients with the stored tokens.
 func (s *tableSaver) pauseUnlessTokensChange(ctx context.Context, stored []wire.Token) {
 	ctx, cancel := context.WithTimeout(ctx, tableInterval)
 	defer cancel()

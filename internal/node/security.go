@@ -14,14 +14,14 @@ import (
 // Security says who may connect to a node or router. The zero value protects nothing, and is
 // accepted on loopback addresses only.
 type Security struct {
-	// Secrets of the cluster, this node's own first. With one, connections between nodes are
-	// protected by TLS, and clients need tokens.
+	// Secrets are the cluster's secrets, starting with the secret that this node uses itself. If
+	// there is at least one, connections between nodes use TLS, and clients need tokens.
 	Secrets []access.Secret
 	// PeerCertificate, PeerKey and PeerAuthority are files in PEM format. With them, connections
 	// between nodes are protected by the user's own certificates.
 	PeerCertificate, PeerKey, PeerAuthority string
-	LogPeerKeys                             bool // see peer.Security.LogKeys; they go to standard error
-	// Insecure: nodes and clients may connect without protection, also from other machines.
+	LogPeerKeys                             bool // write TLS session keys to standard error; see peer.Security.LogKeys
+	// Insecure allows nodes and clients to connect without protection, even from other machines.
 	Insecure bool
 
 	// Certificate and Key are files in PEM format for the API: see access.Certificate.
@@ -29,15 +29,16 @@ type Security struct {
 	PlainHTTP        bool // no TLS for clients on other machines
 	// Anonymous are the permissions of clients without a token.
 	Anonymous                   wire.Permissions
-	PublicHealth, PublicMetrics bool // for clients without any permission
-	// StrictRevocation refuses tokens after a minute without the leader of shard 0.
+	PublicHealth, PublicMetrics bool // serve health checks and metrics to clients without any permission
+	// StrictRevocation makes the node refuse tokens once it has had no contact with the leader of
+	// shard 0 for a minute, because it could have missed a revocation.
 	StrictRevocation bool
 }
 
 // ReadSecrets reads the file of --secret-file.
 func ReadSecrets(path string) ([]access.Secret, error) { return access.ReadSecrets(path) }
 
-// authConfig has the rules of the API.
+// authConfig returns the access rules of the API.
 func (s *Security) authConfig() auth.Config {
 	rules := auth.Config{Anonymous: s.Anonymous, PublicHealth: s.PublicHealth, PublicMetrics: s.PublicMetrics, StrictRevocation: s.StrictRevocation}
 	for _, secret := range s.Secrets {
@@ -48,8 +49,8 @@ func (s *Security) authConfig() auth.Config {
 
 const secretAdvice = "make a secret with 'kvorum secret new FILE', copy the file to all nodes, and start them with --secret-file FILE"
 
-// check returns an error if other machines reach an address that is not protected. peers is nil for
-// a router.
+// check returns an error if an unprotected listener is reachable from other machines. peers is nil
+// for a router.
 func (s *Security) check(api, peers net.Listener) error {
 	if s.Insecure {
 		return nil

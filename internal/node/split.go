@@ -13,18 +13,20 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// A shard that splits hands some of its slots to a new shard. Each node with a replica of the old
-// shard makes one of the new shard, from the split snapshot that its own replica holds in memory.
-// Until the new replica has a snapshot on this disk, it can be opened only when the old one has
-// that split snapshot: after a restart that is when it has applied the split again.
+// A split hands some of a shard's buckets to a new shard. Each node with a replica of the old shard
+// creates a replica of the new shard, from the split snapshot that its replica of the old shard
+// holds in memory. Until the new replica has written a snapshot of its own, it can be opened only
+// while the old replica holds that split snapshot. After a restart, that is the case once the old
+// replica has applied the split entry again.
 
-// firstState is what a new shard begins with, and since when its slots take no writes.
+// firstState holds the initial data of a new shard, and the time since which its keys have been
+// unable to accept writes.
 type firstState struct {
 	snapshot *store.SplitSnapshot
 	since    time.Time
 }
 
-// noteSplit has splitLoop look again: a shard has split, or released a split snapshot.
+// noteSplit wakes splitLoop. It is called when a shard has split or has released a split snapshot.
 func (h *replicaHost) noteSplit() {
 	select {
 	case h.splits <- struct{}{}:
@@ -35,8 +37,9 @@ func (h *replicaHost) noteSplit() {
 // splitRetry is the time between two attempts to make a replica of a new shard.
 const splitRetry = time.Second
 
-// splitLoop makes replicas of new shards whenever a shard of this node has split, until ctx ends.
-// If one can't be made, for example on a full disk, the others go on and it tries again.
+// splitLoop creates the replica of the new shard whenever a shard on this node has split, until ctx
+// ends. If a replica cannot be created, for example because the disk is full, the loop continues
+// with the others and retries later.
 func (h *replicaHost) splitLoop(ctx context.Context) {
 	for {
 		var again <-chan time.Time
@@ -65,9 +68,9 @@ func (h *replicaHost) makeSplitReplica(parent *controller.Controller, snapshot *
 	_, has := h.member.Replica(shard)
 	switch {
 	case h.replicas.Get(shard) != nil || !slices.Contains(snapshot.Members, id):
-		return nil // it is open, or its parent came to the shard later
+		return nil // already open, or the parent replica joined its shard only after the split
 	case !has && h.member.HasMade(shard, id):
-		return nil // it was removed
+		return nil // the replica existed and has been removed
 	}
 	if err := h.removeOtherPrepared(shard, id); err != nil {
 		return err
@@ -85,8 +88,9 @@ func (h *replicaHost) makeSplitReplica(parent *controller.Controller, snapshot *
 	return nil
 }
 
-// removeOtherPrepared removes a replica of a new shard that was prepared by an earlier replica of
-// its parent on this node. That one had left before the split, so it was never a member.
+// removeOtherPrepared marks as removed a replica of the new shard that was prepared for an earlier
+// replica of the parent shard on this node. That earlier replica left the parent before the split,
+// so the prepared replica never became a member of the new shard.
 func (h *replicaHost) removeOtherPrepared(shard wire.Shard, id string) error {
 	if other, has := h.member.Replica(shard); has && other.Parent != nil && !h.member.HasMade(shard, id) {
 		return h.member.SetRemoved(shard, other.ID)
@@ -94,8 +98,8 @@ func (h *replicaHost) removeOtherPrepared(shard wire.Shard, id string) error {
 	return nil
 }
 
-// splitReplica describes this node's replica of a shard that is split off. Its members have the ids
-// of the parent's.
+// splitReplica describes this node's replica of a shard that is being split off. The members of the
+// new shard have the same Raft ids as the members of the parent.
 func splitReplica(parent *controller.Controller, shard wire.Shard, members []string) membership.Replica {
 	parentShard := parent.Shard()
 	made := membership.Replica{Shard: shard, ID: parent.ID(), Parent: &parentShard}
@@ -107,8 +111,8 @@ func splitReplica(parent *controller.Controller, shard wire.Shard, members []str
 	return made
 }
 
-// prepareSplit makes the files of the node's replica of a shard that is about to be split off. The
-// caller holds making.
+// prepareSplit creates the files for this node's replica of a shard that is about to be split off.
+// The caller must hold h.making.
 func (h *replicaHost) prepareSplit(shard, parentShard wire.Shard) (id string, err error) {
 	r := h.replicas.Get(parentShard)
 	if r == nil {
@@ -134,7 +138,7 @@ func (h *replicaHost) prepareSplit(shard, parentShard wire.Shard) (id string, er
 	if err != nil {
 		return "", err
 	}
-	return made.ID, controller.Prepare(cfg) // an earlier attempt may have failed here
+	return made.ID, controller.Prepare(cfg) // also for a recorded replica, because an earlier attempt may have failed at this step
 }
 
 // firstSnapshotDelay is the time between the start of a new shard and its first snapshot.
@@ -149,15 +153,16 @@ const (
 
 // firstSnapshots takes the first snapshots of new shards.
 type firstSnapshots struct {
-	snapshotting chan struct{} // full while one is taken
+	snapshotting chan struct{} // semaphore that is held while a snapshot is being taken
 	member       *membership.Member
 	log          *slog.Logger
 }
 
-// take takes a snapshot of a replica that has none, so that the parent can release the
-// split snapshot. Raft takes one only when something was written to the new shard: its leader does
-// so first. It takes one after the other, and begins late: a large one keeps the disk busy, and the
-// new shards need it for their first elections.
+// take retries until a replica of a new shard has a snapshot of its own, so that the parent can
+// release the split snapshot. Raft can take a snapshot only after an entry has been written to the
+// new shard, which its first leader does. The snapshots are taken one at a time and only after a
+// delay, because a large snapshot keeps the disk busy while the new shards need it for their first
+// elections.
 func (s *firstSnapshots) take(c *controller.Controller) {
 	select {
 	case <-time.After(firstSnapshotDelay):
@@ -177,13 +182,14 @@ func (s *firstSnapshots) take(c *controller.Controller) {
 		case <-time.After(pause):
 		}
 	}
-	if err := s.member.SetIndependent(c.Shard(), c.ID()); err != nil { // the next start does it
+	if err := s.member.SetIndependent(c.Shard(), c.ID()); err != nil { // not fatal, because reopenReplicas records it at the next start
 		s.log.Warn("the record of the node could not be written", "error", err)
 	}
 }
 
-// snapshotInTurn makes one attempt while no other replica does. Between two attempts others have
-// their turn: a replica that never hears of a leader must not keep them waiting.
+// snapshotInTurn makes one attempt at a snapshot, while no other replica does. The semaphore is
+// released between attempts, so that a replica that never hears from a leader does not block the
+// others.
 func (s *firstSnapshots) snapshotInTurn(c *controller.Controller) error {
 	select {
 	case s.snapshotting <- struct{}{}:

@@ -27,17 +27,19 @@ type StackConfig struct {
 	Router shardrouter.Config // NewStack adds Cluster, Node and Peers
 	Peers  rpc.ClientConfig   // needs only Self, Security and Dial
 	Auth   auth.Config
-	// API needs only its own settings. NewStack adds the services, and what Router has, too.
+	// API needs only the settings that are specific to it. NewStack adds the services, and the
+	// settings that it shares with Router.
 	API    httpapi.Config
 	Logger *slog.Logger // nil: none
 
 	health       healthConfig
 	host         manager.Host  // nil: a standalone router
 	replaceAfter time.Duration // 0: DefaultReplaceAfter
-	splits       SplitLimits   // of a node
+	splits       SplitLimits   // unused in a standalone router
 }
 
-// Stack is all that serves clients in a node, in a standalone router, and in front of a Dev.
+// Stack holds all layers that serve clients. It is used in a node, in a standalone router, and in
+// the router of a Dev.
 type Stack struct {
 	API     *httpapi.Server
 	Service kv.Service // with permission checks
@@ -88,7 +90,7 @@ func NewStack(cfg StackConfig) *Stack {
 	return s
 }
 
-// Run does the work between requests until ctx ends, and joins its goroutines.
+// Run does the background work until ctx ends, and waits for its goroutines to exit.
 func (s *Stack) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	loops.Go(func() { s.auth.Run(ctx) })
@@ -100,7 +102,7 @@ func (s *Stack) Run(ctx context.Context) error {
 	return nil
 }
 
-// dataBytes is what the memory quota counts; 0 in a router.
+// dataBytes returns the size of the local data as the memory quota counts it. It is 0 in a router.
 func (s *Stack) dataBytes() (sum uint64) {
 	for _, local := range s.health.locals() {
 		sum += local.Controller().View().DataBytes()

@@ -12,29 +12,31 @@ import (
 )
 
 const (
-	leastStartHeap = 64 << 20  // less data is restored quickly in any case
-	mostStartHeap  = 512 << 20 // the node does not listen while it prepares the heap
-	smallestHeap   = 4 << 20   // at which the runtime collects with GOGC=100
+	leastStartHeap = 64 << 20  // less data than this is restored quickly even without preparation
+	mostStartHeap  = 512 << 20 // a limit, because the node does not listen while it prepares the heap
+	smallestHeap   = 4 << 20   // heap size at which the runtime first collects with GOGC=100
 )
 
-// prepareHeap gets the memory for the snapshots in a data directory from the system in one call.
-// Page by page that can take half of the time of a start. It also sets GOGC so that no collection
-// runs until this memory is used. It reports false if it has done nothing, as there is little data.
+// prepareHeap faults in the memory for the snapshots in a data directory with a single system call.
+// Faulting it in page by page can take half of the startup time. prepareHeap also sets GOGC so that
+// no collection runs until this memory is used. If there is little data, it does nothing and
+// reports false.
 func prepareHeap(dataDir string) bool {
 	bytes := min(snapshotDataBytes(dataDir), mostStartHeap, PlanMemory(AvailableMemory()).Rows)
 	if bytes < leastStartHeap {
 		return false
 	}
 	debug.SetGCPercent(int(100 * bytes / smallestHeap))
-	// Rows are often a little smaller than they count. After an error, as before Linux 5.14, the
-	// pages come one by one.
+	// Request only 7/8 of the size, because rows often take a little less memory than is accounted
+	// for them. If the call fails, as it does before Linux 5.14, the pages are simply faulted in
+	// one by one.
 	_ = unix.Madvise(make([]byte, bytes/8*7), unix.MADV_POPULATE_WRITE)
-	runtime.GC() // frees it for the rows
+	runtime.GC() // free the slice, so that the rows can reuse its pages
 	return true
 }
 
-// snapshotDataBytes is the size of the data in the newest snapshots of all replicas. It leaves out
-// what it cannot read: the replicas report that when they are opened.
+// snapshotDataBytes returns the size of the data in the newest snapshots of all replicas. It skips
+// snapshots that it cannot read, because the replicas report those errors when they are opened.
 func snapshotDataBytes(dataDir string) (sum uint64) {
 	directories, _ := filepath.Glob(filepath.Join(dataDir, "shard-*"))
 	for _, directory := range directories {

@@ -22,7 +22,8 @@ func newTasks() *tasks {
 	return t
 }
 
-// start runs a task in a goroutine. The errors of an orderly stop are no failures.
+// start runs a task in a goroutine. An error of the task is fatal, unless it is one that an orderly
+// shutdown causes.
 func (t *tasks) start(task func(context.Context) error) {
 	t.running.Go(func() {
 		if err := task(t.ctx); err != nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) && !errors.Is(err, context.Canceled) {

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Timing has the timeouts of requests. The struct tags are flags of `kvorum serve`, `dev` and
-// `router`, with name, default and help. DefaultTiming gives the same defaults to programs that do
-// not parse flags; a test compares them.
+// Timing holds the timeouts of requests. The struct tags define flags of `kvorum serve`, `dev` and
+// `router`. DefaultTiming provides the same defaults to programs that do not parse flags, and a
+// test checks that the two agree.
 type Timing struct {
 	LeaderWait  time.Duration `name:"leader-wait" default:"8s" group:"timing" help:"How long a request waits for a leader; at most 4/5 of --request-timeout."`
 	ReadAttempt time.Duration `name:"read-attempt" default:"3s" hidden:"" help:"How long one replica may take for a read before another is asked. At most half of request-timeout."`
 
 	ReadHeaderTimeout time.Duration `kong:"-"` // for the headers of a request
-	ReadTimeout       time.Duration `kong:"-"` // for all of it, plus 1 s for each KiB of its body
+	ReadTimeout       time.Duration `kong:"-"` // for the whole request, plus 1 s for each KiB of its body
 	IdleTimeout       time.Duration `name:"http-idle-timeout" default:"2m" group:"timing" help:"How long a connection may be idle. Keep it longer than that of a proxy."`
 }
 
@@ -36,7 +36,7 @@ func (t Timing) withDefaults() Timing {
 	return t
 }
 
-// Validate returns one error with all that is wrong. No flag may be 0.
+// Validate returns one error that lists all invalid values. None of the flags may be 0.
 func (t Timing) Validate() error {
 	var errs []error
 	refuse := func(bad bool, format string, a ...any) {

@@ -16,9 +16,10 @@ const handshakeTimeout = 5 * time.Second
 // DialFunc opens a connection to host:port; nil stands for network.Dial.
 type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
-// Dial connects to a node, and returns the stream and the node's identity. It takes at most 5 s, or
-// until ctx ends; the stream has no deadline. If the node refuses, or is not the one that was
-// meant, the error is a *Refusal. Any error proves that nothing was sent on the stream.
+// Dial connects to a node, and returns the stream and the node's identity. It gives up after 5 s,
+// or when ctx ends. The returned stream has no deadline. If the node refuses the connection, or is
+// not the intended node, the error wraps a *Refusal. Any error proves that nothing was sent on the
+// stream.
 func (s *Security) Dial(ctx context.Context, self Identity, kind Kind, to Target) (net.Conn, Identity, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -60,8 +61,8 @@ func handshake(ctx context.Context, conn net.Conn, self Identity, kind Kind, to 
 	if err := checkLengths(self.Cluster, self.Node, self.Disk, self.ClusterID, to.Node); err != nil {
 		return Identity{}, err
 	}
-	// A deadline in the past is how a blocked Read or Write is woken; Close would race with the
-	// reader's use of conn.
+	// When ctx ends, wake a blocked Read or Write by setting a deadline in the past. Close would
+	// race with the reader's use of conn.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	theirs, err := exchange(conn, self, kind, to)
 	if !stop() { // ctx ended: the deadline is in the past, or about to be

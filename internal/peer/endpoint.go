@@ -12,7 +12,7 @@ import (
 type Endpoint struct {
 	server    *Server
 	self      func() Identity
-	admit     func(Kind, Identity) error // nil: everybody
+	admit     func(Kind, Identity) error // nil admits every peer
 	listeners map[Kind]*listener         // read only
 }
 
@@ -24,10 +24,11 @@ func newEndpoint(s *Server, self func() Identity, admit func(Kind, Identity) err
 	return e
 }
 
-// Open makes the node receive raft and control connections for its replica of a shard. self gives
-// the replica's identity at the time of each handshake. admit decides about a node that passed all
-// other checks; it should return a *Refusal, and other errors become NotMember. Both are called
-// from many goroutines and must not block. Open fails if the shard has an endpoint already.
+// Open makes the node accept Raft and control connections for its replica of a shard. self is
+// called in each handshake to get the replica's identity. admit decides whether to accept a peer
+// that has passed all other checks. To refuse the peer it should return a *Refusal; any other error
+// is turned into a refusal with the reason NotMember. Both functions are called concurrently and
+// must not block. Open fails if the shard already has an endpoint.
 func (s *Server) Open(shard wire.Shard, self func() Identity, admit func(kind Kind, from Identity) error) (*Endpoint, error) {
 	e := newEndpoint(s, self, admit, Raft, Control)
 	s.mu.Lock()
@@ -70,8 +71,8 @@ func (e *Endpoint) closeListeners() {
 	}
 }
 
-// endpoint finds who is to receive a connection, or returns why nobody is. The most basic mistake
-// is reported first.
+// endpoint returns the endpoint that a hello is addressed to, or a refusal if there is none. If
+// several things are wrong, the most fundamental one is reported.
 func (s *Server) endpoint(h hello) (*Endpoint, *Refusal) {
 	node := s.api.self()
 	if h.from.Cluster != node.Cluster {
@@ -79,7 +80,7 @@ func (s *Server) endpoint(h hello) (*Endpoint, *Refusal) {
 	}
 	switch h.kind {
 	case API:
-		return s.api, nil // check compares the node
+		return s.api, nil // Endpoint.check verifies the target node later
 	case Raft, Control:
 		s.mu.Lock()
 		defer s.mu.Unlock()

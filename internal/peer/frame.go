@@ -12,7 +12,7 @@ import (
 //	magic "kvrm" | version 1 byte | type 1 byte | payload length 2 bytes, big endian | payload
 //
 // The eight bytes of the header keep their meaning in all versions, so that any two versions can
-// refuse each other in words.
+// refuse each other with a readable message.
 const (
 	magic      = "kvrm"
 	version    = 2
@@ -31,7 +31,8 @@ var (
 	errMalformed = errors.New("malformed handshake message")
 )
 
-// versionError is a frame of another version, read to its end.
+// versionError is returned for a frame of another protocol version, after the whole frame has been
+// read.
 type versionError struct{ theirs byte }
 
 func (e *versionError) Error() string {
@@ -57,7 +58,8 @@ func readFrame(r io.Reader, want byte) ([]byte, error) {
 	}
 	size := int(binary.BigEndian.Uint16(h[6:]))
 	if h[4] != version {
-		// Read to the end, or closing the connection would reset it and take our answer along.
+		// Read the whole frame. Closing a connection with unread data would reset it, and the peer
+		// could lose our answer.
 		if _, err := io.CopyN(io.Discard, r, int64(size)); err != nil {
 			return nil, err
 		}

@@ -38,8 +38,9 @@ func (s *Server) handshake(bare net.Conn) {
 	s.report(bare, from, err)
 }
 
-// answer reads the hello and replies. If it accepts, it returns the listener with a place reserved
-// in its queue, even with an error.
+// answer reads the hello and replies to it. If it returns a listener, it has reserved an entry in
+// that listener's queue, and the caller must use or release the entry even if there is also an
+// error.
 func (s *Server) answer(p *pending, conn net.Conn) (*listener, Identity, error) {
 	payload, err := readFrame(conn, typeHello)
 	var other *versionError
@@ -74,7 +75,7 @@ func (s *Server) answer(p *pending, conn net.Conn) (*listener, Identity, error) 
 	return l, h.from, reply(conn, answer{self: self})
 }
 
-var errTooMany = errors.New("other connections needed the place")
+var errTooMany = errors.New("the handshake was ended because too many handshakes were in progress")
 
 // check returns why the endpoint refuses a connection, or nil.
 func (e *Endpoint) check(h hello, self Identity) *Refusal {
@@ -112,13 +113,14 @@ func reply(conn net.Conn, a answer) error {
 	return nil
 }
 
-// report logs a failed handshake. A refusal is a mistake in somebody's configuration, so it is a
-// warning. A connection that just ends may be a port check or a crash.
+// report logs a failed handshake. A refusal points to a mistake in somebody's configuration, so it
+// is logged as a warning. A connection that simply ends may be a port check or a crashed peer, and
+// is logged only at debug level.
 func (s *Server) report(conn net.Conn, from Identity, err error) {
 	remote := conn.RemoteAddr().String()
 	var refusal *Refusal
 	switch {
-	case errors.As(err, &refusal) && refusal.Reason != NoReplica: // that one is being made, or was removed
+	case errors.As(err, &refusal) && refusal.Reason != NoReplica: // NoReplica is normal while a replica is being created or after its removal
 		if count, due := s.countFailure(refusal.Reason); due {
 			s.log.Warn("refused a peer", "count", count, "remote", remote, "node", from.Node, "cluster", from.Cluster,
 				"shard", from.Shard, "reason", refusal.Reason.String(), "detail", refusal.Detail)
@@ -131,11 +133,12 @@ func (s *Server) report(conn net.Conn, from Identity, err error) {
 	s.log.Debug("peer handshake failed", "remote", remote, "error", err)
 }
 
-// warningInterval is the least time between two warnings about handshakes that failed for the same
-// reason. Whoever reaches the port could otherwise fill the log.
+// warningInterval is the minimum time between two warnings about handshakes that failed for the
+// same reason. Without it, anyone who can reach the port could fill the log.
 const warningInterval = time.Minute
 
-// notOfCluster counts connections that have not proved to be from nodes. It is never sent.
+// notOfCluster is the key under which failed TLS handshakes are counted. It is never sent to a
+// peer.
 const notOfCluster Reason = 0
 
 // failures are the handshakes that have failed for one reason since the last warning.

@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Kind is the protocol that a connection carries after the handshake. Numbers are format: never
-// reorder.
+// Kind is the protocol that a connection carries after the handshake. The numbers are part of the
+// wire format and must never change.
 type Kind byte
 
 const (
@@ -29,16 +29,16 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", byte(k))
 }
 
-// Identity is what a node says of itself, or of its replica of a shard. Each text has at most 255
+// Identity identifies a node, or one of its replicas, in a handshake. Each string has at most 255
 // bytes.
 type Identity struct {
 	Cluster string
-	Shard   wire.Shard // of a replica; without meaning on connections of kind API
-	// of a replica its id, of a node its name; a standalone router is "router-..."
+	Shard   wire.Shard // the replica's shard; ignored on connections of kind API
+	// Node is a replica's id, or a node's name. A standalone router calls itself "router-...".
 	Node string
 	Disk string // random id of the data directory, made once; "" for a router, which has none
-	// random, made with the cluster: it tells clusters of one name apart; "" before a node has
-	// joined one, or a router has found one
+	// ClusterID is the random id that distinguishes clusters with the same name. It is "" until a
+	// node has joined a cluster, or a router has found one.
 	ClusterID string
 }
 
@@ -46,8 +46,8 @@ func (id Identity) String() string {
 	return fmt.Sprintf("node %q (cluster %q, shard %d)", id.Node, id.Cluster, id.Shard)
 }
 
-// checkCluster returns a refusal if id and other are of different clusters with the same name. A
-// request that is meant for one must never reach the other.
+// checkCluster returns a refusal if id and other belong to different clusters with the same name,
+// because a request for one cluster must never reach the other.
 func (id Identity) checkCluster(other Identity) *Refusal {
 	if id.ClusterID == "" || other.ClusterID == "" || id.ClusterID == other.ClusterID {
 		return nil
@@ -55,8 +55,9 @@ func (id Identity) checkCluster(other Identity) *Refusal {
 	return &Refusal{WrongCluster, fmt.Sprintf("%s and %s are of different clusters with the same name: check --join, and the peer addresses; a node that has lost its data joins again when it is started with an empty --data and --join", id, other)}
 }
 
-// uncheckedConn was accepted before this node had a cluster. The dialer may keep it, so it fails
-// once the node has joined another cluster than the dialer's.
+// uncheckedConn is a connection that was accepted before this node belonged to a cluster, so the
+// cluster ids could not be compared. The dialer may keep the connection open, so Read makes up for
+// the check, and fails once the node has joined a different cluster than the dialer's.
 type uncheckedConn struct {
 	net.Conn
 	self func() Identity
@@ -83,7 +84,7 @@ func (c *uncheckedConn) Read(b []byte) (int, error) {
 // this is how a seed address is asked who is there.
 type Target struct {
 	Address string     // host:port; the host is resolved at each dial
-	Shard   wire.Shard // whose replica there is meant; without meaning on connections of kind API
+	Shard   wire.Shard // the shard of the intended replica; ignored on connections of kind API
 	Node    string
 	Dial    DialFunc // opens the connection to Address
 }
@@ -95,7 +96,7 @@ func (t Target) String() string {
 	return "peer " + t.Node + " at " + t.Address
 }
 
-// mismatch returns why id is not the one that was meant, or nil.
+// mismatch returns a refusal if id is not the intended target, and nil otherwise.
 func (t Target) mismatch(kind Kind, cluster string, id Identity) *Refusal {
 	switch {
 	case id.Cluster != cluster:

@@ -5,18 +5,20 @@ import (
 	"sync"
 )
 
-// backlog is how many connections of one kind may wait for Accept. They are accepted at once, but
-// after a restart all routers of the cluster dial at the same moment, with many connections each.
+// backlog is how many connections of one kind may wait for Accept. Connections are normally
+// accepted immediately, but after a restart all routers of the cluster dial at the same moment,
+// each with many connections.
 const backlog = 1024
 
 // Conn is what a Listener's Accept returns.
 type Conn struct {
 	net.Conn
-	Peer Identity // who dialed, as they said and as admit agreed to
+	Peer Identity // the dialer's identity from the handshake, which has passed all checks
 }
 
-// listener passes on the connections of one kind. A place in its queue is reserved before the
-// dialer is told that it is accepted, so that no accepted connection is dropped.
+// listener queues the connections of one kind for Accept. An entry in the queue is reserved before
+// the dialer is told that it is accepted, so that an accepted connection is never dropped for lack
+// of space.
 type listener struct {
 	address net.Addr
 	queue   chan *Conn
@@ -24,7 +26,7 @@ type listener struct {
 	mu      struct {
 		sync.Mutex
 		closed   bool
-		reserved int // places taken: queued connections, and those about to be; at most backlog
+		reserved int // queued connections plus reservations; at most backlog
 	}
 }
 
@@ -32,7 +34,8 @@ func newListener(address net.Addr) *listener {
 	return &listener{address: address, queue: make(chan *Conn, backlog), done: make(chan struct{})}
 }
 
-// reserve takes a place in the queue. The caller must call put or release.
+// reserve reserves an entry in the queue. Unless it returns a refusal, the caller must call put or
+// release.
 func (l *listener) reserve() *Refusal {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -52,7 +55,7 @@ func (l *listener) release() {
 	l.mu.reserved--
 }
 
-// put queues c in a reserved place, or closes it if the listener is closed.
+// put queues c in a reserved entry, or closes c if the listener is closed.
 func (l *listener) put(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +63,7 @@ func (l *listener) put(c *Conn) {
 		c.Close()
 		return
 	}
-	l.queue <- c // never blocks: the place is reserved
+	l.queue <- c // never blocks, because the entry is reserved
 }
 
 // Accept waits for the next connection of this kind, which is a *Conn. After Close it returns

@@ -28,7 +28,7 @@ func decodeHello(b []byte) (hello, error) {
 	return h, d.end()
 }
 
-// answer is what the server says: the identity when refusal is nil.
+// answer is the server's message: either a refusal or, if refusal is nil, the server's identity.
 type answer struct {
 	refusal *Refusal
 	self    Identity

@@ -10,10 +10,10 @@ const (
 	WrongShard   Reason = 2 // a raft or control connection comes from a replica of another shard
 	WrongNode    Reason = 3 // the address leads to another node
 	DiskChanged  Reason = 4 // the node is known with another data directory
-	NotMember    Reason = 5 // the node is no member of the group
+	NotMember    Reason = 5 // the dialer is not a member of the Raft group
 	BadVersion   Reason = 6 // the ends speak different versions
-	Closing      Reason = 7 // the node is on its way down
-	Busy         Reason = 8 // too many connections wait to be taken up: try again
+	Closing      Reason = 7 // the node is shutting down
+	Busy         Reason = 8 // too many connections are waiting for Accept; try again
 	// 9 is not used any more
 	NoReplica Reason = 10 // the node has no replica of that shard, or not yet
 )

@@ -20,19 +20,19 @@ import (
 	"github.com/kvorum/kvorum/internal/access"
 )
 
-// Security protects the connections between nodes by TLS 1.3, in which both ends prove that they
-// belong to the cluster. Until then neither says anything about itself. A nil Security stands for
-// connections without protection.
+// Security protects the connections between nodes with mutually authenticated TLS 1.3. Neither end
+// reveals its identity until both have proved that they belong to the cluster. A nil *Security
+// means that connections are not protected.
 type Security struct {
 	config    tls.Config
 	optional  bool
 	suspended atomic.Bool
 }
 
-// NewSecurity makes the Security of nodes that share a secret. All of them have the same key pair,
-// which is derived from the first secret. Keys that are derived from the others are accepted, too,
-// so that a secret can be replaced while the cluster runs. There is nothing to renew, and no clock
-// has to be right.
+// NewSecurity returns the Security for nodes that share a secret. All nodes use the same key pair,
+// which is derived from the first secret. Keys derived from the other secrets are accepted too, so
+// that a secret can be replaced while the cluster runs. Nothing expires, so there is nothing to
+// renew and clocks do not matter.
 func NewSecurity(secrets []access.Secret) *Security {
 	own, accepted := keyOf(secrets[0]), make([]ed25519.PublicKey, len(secrets))
 	for i, secret := range secrets {
@@ -57,9 +57,10 @@ func NewSecurity(secrets []access.Secret) *Security {
 	return s
 }
 
-// NewCertificateSecurity makes a Security from a certificate of the user. Other nodes need one that
-// one of its authorities has signed. Names in certificates do not count, as nodes move. Each new
-// connection uses what own has loaded last.
+// NewCertificateSecurity returns a Security that uses a certificate supplied by the user. A peer
+// must present a certificate that one of own's authorities has signed. Host names in certificates
+// are not checked, because nodes can change their addresses. Each new connection uses the files
+// that own has loaded most recently.
 func NewCertificateSecurity(own *access.Certificate) *Security {
 	s := &Security{config: basicConfig()}
 	s.config.GetCertificate = own.Get
@@ -77,11 +78,12 @@ func (s *Security) Optional() *Security {
 	return changed
 }
 
-// Suspend sets whether protected connections, old and new, are closed at their next write.
+// Suspend turns suspension on or off. While it is on, every protected connection, old or new, is
+// closed at its next write.
 func (s *Security) Suspend(on bool) { s.suspended.Store(on) }
 
-// IsRefusedBy reports whether a node with a valid certificate refuses that of this one. It takes at
-// most a second. to.Dial must be set.
+// IsRefusedBy reports whether the target has a valid certificate and refuses this node's
+// certificate. It takes at most a second. to.Dial must be set.
 func (s *Security) IsRefusedBy(ctx context.Context, to Target) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -99,8 +101,8 @@ func (s *Security) IsRefusedBy(ctx context.Context, to Target) bool {
 	return errors.As(err, &alert) && alert.Op == "remote error"
 }
 
-// LogKeys has the keys of all connections written to w, in the format that Wireshark reads. Whoever
-// has them can decrypt the connections.
+// LogKeys makes s write the TLS session keys of all connections to w, in the format that Wireshark
+// reads. Anyone who has these keys can decrypt the connections.
 func (s *Security) LogKeys(w io.Writer) { s.config.KeyLogWriter = w }
 
 var errOtherSecret = errors.New("the other end does not have the secret of this cluster: all nodes need the same --secret-file")
@@ -113,12 +115,13 @@ func keyOf(secret access.Secret) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(secret.Derive("peer key"))
 }
 
-// certificateOf wraps a key, as TLS wants it. Nobody looks at anything but the key.
+// certificateOf wraps a key in a self-signed certificate, because TLS requires one. Peers check
+// only the key.
 func certificateOf(key ed25519.PrivateKey) tls.Certificate {
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		panic(err) // the template does not depend on anything
+		panic(err) // cannot happen, because the template is constant
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
@@ -143,12 +146,13 @@ func (s *Security) accept(conn net.Conn) (net.Conn, error) {
 	if err := secured.Handshake(); err != nil {
 		return nil, fmt.Errorf("%w: %w", errTLS, err)
 	}
-	bounded.left = math.MaxInt // it is a node
+	bounded.left = math.MaxInt // the peer is authenticated, so lift the limit
 	return securedConn{secured, conn, &s.suspended}, nil
 }
 
-// securedConn closes its connection at once. tls.Conn would first send a message, for which it
-// waits up to 5 s. All protocols between nodes notice by themselves when something is missing.
+// securedConn is a TLS connection whose Close does not block. tls.Conn.Close would first send a
+// close_notify alert, and wait up to 5 s for that write. The alert is not needed, because all
+// protocols between nodes detect truncated messages themselves.
 type securedConn struct {
 	net.Conn
 	bare      net.Conn
@@ -169,7 +173,8 @@ func (c securedConn) Close() error { return c.bare.Close() }
 // errTLS is the error of an incoming connection that has not proved that it comes from a node.
 var errTLS = errors.New("TLS handshake failed")
 
-// connect protects a connection that this node has opened. ctx must end in time.
+// connect protects a connection that this node has opened. ctx must have a deadline, because
+// nothing else limits the TLS handshake.
 func (s *Security) connect(ctx context.Context, conn net.Conn) (net.Conn, error) {
 	if s == nil {
 		return conn, nil
@@ -196,11 +201,11 @@ func (s *Security) explain(err error) error {
 	return err
 }
 
-// maxHandshake bounds what another end may send before it has proved that it is a node, in bytes.
-// crypto/tls would hold up to 256 KiB of one message.
+// maxHandshake limits how many bytes a peer may send before it is authenticated. Without the limit,
+// crypto/tls would buffer up to 256 KiB for one message.
 const maxHandshake = 16 << 10
 
-// boundedConn fails when its reader has read more than left. Only the goroutine that reads uses it.
+// boundedConn fails reads once left bytes have been read. Only the reading goroutine uses left.
 type boundedConn struct {
 	net.Conn
 	left int
@@ -217,7 +222,8 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begunConn is a connection of which something was read already.
+// begunConn is a connection whose first bytes have already been read. Read returns those bytes
+// first.
 type begunConn struct {
 	net.Conn
 	read []byte

@@ -13,12 +13,13 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 )
 
-// maxHandshakes bounds how many connections may be in the handshake at once. If there are more, the
-// oldest of the host with the most is closed: a node needs a few milliseconds, and an unknown
-// client that sends nothing cannot keep a node out.
+// maxHandshakes limits how many connections may be in the handshake at once. Beyond the limit, the
+// oldest handshake of the host with the most handshakes is ended. A real node needs only a few
+// milliseconds, so a client that connects and sends nothing cannot lock nodes out.
 const maxHandshakes = 256
 
-// handshakeLimit keeps unknown clients from using up a low limit of open files (0: not known).
+// handshakeLimit returns the limit on concurrent handshakes, given the process's limit on open
+// files (0 if unknown). It keeps unauthenticated clients from using up a low file limit.
 func handshakeLimit(files uint64) int {
 	if files == 0 {
 		return maxHandshakes
@@ -26,15 +27,16 @@ func handshakeLimit(files uint64) int {
 	return int(min(maxHandshakes, files/8))
 }
 
-// Server owns the peer port of a node. Its goroutines, one that accepts and about maxHandshakes at
-// most in handshakes, start in Serve and end with Close, which waits for them.
+// Server owns the peer port of a node. It runs one goroutine that accepts connections, and up to
+// about maxHandshakes goroutines for handshakes. They start in Serve, and Close waits for them to
+// exit.
 type Server struct {
 	handshakeLimit int
 
 	port     net.Listener
 	security *Security
 	log      *slog.Logger
-	api      *Endpoint     // of the node
+	api      *Endpoint     // receives the connections of kind API
 	done     chan struct{} // closed by the first stop
 	running  sync.WaitGroup
 	missed   atomic.Pointer[missedReplica]
@@ -71,12 +73,13 @@ type missedReplica struct {
 type pending struct {
 	conn     net.Conn
 	from     string // host
-	accepted bool   // the dialer is about to be told so
-	ended    bool   // to make space for another one
+	accepted bool   // the dialer is about to be told that it is accepted
+	ended    bool   // the handshake was ended to make space for another
 }
 
-// MissedBy returns which replica last wanted to reach one that this node does not have, if that was
-// less than within ago. A node that has lost its data notices by this that a cluster knows it.
+// MissedBy returns the identity of the last replica that tried to reach a replica which this node
+// does not have, if that attempt was less than within ago. This is how a node that has lost its
+// data learns that it used to belong to a cluster.
 func (s *Server) MissedBy(within time.Duration) (by Identity, missed bool) {
 	last := s.missed.Load()
 	if last == nil || time.Since(last.at) > within {
@@ -106,7 +109,7 @@ func (s *Server) stop() error {
 	s.mu.closed = true
 	close(s.done)
 	for _, p := range s.mu.handshaking {
-		_ = p.conn.SetDeadline(time.Unix(1, 0)) // wakes its reader; the handshake then ends by itself
+		_ = p.conn.SetDeadline(time.Unix(1, 0)) // wakes the blocked reader, so that the handshake fails
 	}
 	s.api.closeListeners()
 	for _, e := range s.mu.replicas {
@@ -128,7 +131,8 @@ func (s *Server) accept() {
 			go s.handshake(conn)
 			continue
 		case errors.Is(err, net.ErrClosed):
-			// also when someone else closed the port: nobody shall wait on our listeners for ever
+			// Someone else may have closed the port. Stop in any case, so that nobody waits forever
+			// on our listeners.
 			_ = s.stop()
 			return
 		}
@@ -164,8 +168,8 @@ func (s *Server) beginHandshake(conn net.Conn) *pending {
 	return p
 }
 
-// leastWelcome finds the oldest handshake that is not accepted, of the host with the most; -1 if
-// there is none.
+// leastWelcome returns the index of the handshake to end: the oldest one that is not accepted yet,
+// from the host with the most handshakes. It returns -1 if there is none.
 func (s *Server) leastWelcome() int {
 	hosts := map[string]int{}
 	for _, p := range s.mu.handshaking {
@@ -180,7 +184,8 @@ func (s *Server) leastWelcome() int {
 	return found
 }
 
-// accepts reports whether the dialer may be told that it is accepted.
+// accepts marks the handshake as accepted, which protects it from being ended to make space. It
+// reports false if the handshake has already been ended.
 func (s *Server) accepts(p *pending) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,8 +193,8 @@ func (s *Server) accepts(p *pending) bool {
 	return p.accepted
 }
 
-// endHandshake removes the deadline; false when the handshake or the server was ended in the
-// meantime.
+// endHandshake unregisters a handshake and clears the connection's deadline. It reports false if
+// the handshake was ended or the server was closed in the meantime.
 func (s *Server) endHandshake(p *pending) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

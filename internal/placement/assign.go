@@ -2,15 +2,17 @@ package placement
 
 import "slices"
 
-// item is something that needs places: the replicas of a shard, or its leadership.
+// item is something that the solver assigns to nodes: either the replicas of one shard, or the
+// leadership of one shard. Each replica, or the single leadership, is called a copy of the item.
+// The solver identifies a node by its index in Cluster.Nodes.
 type item struct {
 	copies  int
-	weight  int64 // of a copy, for exchange
-	home    int   // the zone in which one copy shall be; 0: none
+	weight  int64 // weight of one copy; spread.exchange evens out these weights
+	home    int   // number of the zone that should hold one of the copies; 0 means no preference
 	choices []choice
 }
 
-// choice is a place that an item may have, and what that costs.
+// choice is a node that may hold a copy of an item, and the cost of putting the copy there.
 type choice struct {
 	place int
 	cost  cost
@@ -32,26 +34,28 @@ func (a cost) less(b cost) bool {
 	return false
 }
 
-// assign gives each item its copies' places at the least cost of all. It returns the places of each
-// item. zones has the zone of each place, and shares how much a copy counts there.
+// assign chooses a node for each copy of each item so that the total cost is minimal. It returns
+// the node indexes of each item. Both zones and shares are indexed by node: zones holds the zone
+// number, and shares holds how heavily one copy counts on that node (see Cluster.shares).
 //
-// This is a flow of least cost: each copy flows from its item through a zone and a place to the
-// sink. An arc's price may rise with its flow, so that even numbers cost least. The n-th copy on a
-// place costs n shares, as in D'Hondt's method: so the place with the most shares has as few as
-// possible.
+// The problem is solved as a minimum-cost flow, in which each copy flows from its item through a
+// zone and a node to the sink. The price of an arc can rise with its flow, which makes an even
+// distribution the cheapest. The n-th copy on a node costs n times that node's entry in shares, as
+// in D'Hondt's method of apportionment. This minimizes the highest weighted number of copies on any
+// node.
 func assign(items []item, zones []int, shares []int64) [][]int {
 	const sink = 0
 	g := newGraph(1 + len(zones))
 	for place := range zones {
 		g.add(arc{from: 1 + place, to: sink, limit: len(items), price: cost{uneven: shares[place]}, rise: cost{uneven: shares[place]}})
 	}
-	arcs := make([][]int, len(items)) // of each choice
+	arcs := make([][]int, len(items)) // index of the arc for each choice of each item
 	for i, it := range items {
 		from := g.vertex()
 		g.add(arc{from: from, to: sink, limit: it.copies, price: cost{unplaced: 1}})
 		inZone := map[int]int{}
 		for _, c := range it.choices {
-			if c.cost[leaving] > 0 { // zones and even numbers do not matter there
+			if c.cost[leaving] > 0 { // a leaving node counts neither for zones nor for an even distribution
 				arcs[i] = append(arcs[i], g.add(arc{from: from, to: sink, limit: 1, price: c.cost}))
 				continue
 			}
@@ -77,23 +81,24 @@ func assign(items []item, zones []int, shares []int64) [][]int {
 	return places
 }
 
-// enterZone adds the arcs from the vertex of an item to that of one of its zones.
+// enterZone adds the arcs that lead from the vertex of an item to the item's vertex for one zone.
 func (it item) enterZone(g *graph, zone, from, to int) {
 	entry := arc{from: from, to: to, limit: it.copies, rise: cost{sameZone: 1}}
 	if it.home != 0 {
 		entry.price[awayFromHome] = 1
 	}
-	if zone == it.home { // the first copy is free
+	if zone == it.home { // the first copy in the home zone costs nothing
 		g.add(arc{from: from, to: to, limit: 1})
 		entry.price[sameZone] = 1
 	}
 	g.add(entry)
 }
 
-// assignWithCapacity is assign without more bytes for a place than it has capacity for. Each shard
-// alone fits, or it would have no such choice. Where several do not fit together, one loses the
-// choice, and all is assigned again. So it may miss a placement where the capacity is hardly
-// enough. Copies beyond a soft limit cost more.
+// assignWithCapacity is like assign, but never copies more bytes to a node than its capacity
+// allows. Each shard fits on its own, because otherwise the node would not be among its choices. If
+// several shards do not fit on a node together, one of them loses that choice and the assignment is
+// repeated. This is a heuristic, so it can miss a valid placement when capacity is tight. Copies
+// that exceed one of the soft limits are allowed, but cost more.
 func assignWithCapacity(items []item, zones []int, shares, capacity []int64, limits ...softLimit) [][]int {
 	for {
 		at := assign(items, zones, shares)
@@ -108,14 +113,17 @@ func assignWithCapacity(items []item, zones []int, shares, capacity []int64, lim
 	}
 }
 
-// softLimit is how many bytes may be copied to each place without a cost in some component.
+// softLimit says how many bytes (room, indexed by node) may be copied to each node for free. Copies
+// beyond that incur a cost in the given cost component.
 type softLimit struct {
 	component int
 	room      []int64
 }
 
-// charge finds the places that get more than their room at no cost, and reports whether there are
-// any. The copies that fit there stay free. Other choices that do not fit beside them get the cost.
+// charge reports whether the assignment at sends some node more bytes than its room without paying
+// the cost for it. On such a node, the copies that fit remain free, and charge adds the cost to
+// every other choice that does not fit next to them. A choice that is larger than the whole room
+// always gets the cost.
 func (l softLimit) charge(items []item, at [][]int) (charged bool) {
 	type copyOn struct{ item, place int }
 	left, exceeded, fits := slices.Clone(l.room), make([]bool, len(l.room)), map[copyOn]bool{}
@@ -140,8 +148,9 @@ func (l softLimit) charge(items []item, at [][]int) (charged bool) {
 	return charged
 }
 
-// tooMuch finds a copy that does not fit on its place beside the others: the smallest that frees
-// enough capacity, or else the largest. It returns -1 if all fit.
+// tooMuch finds a node that would receive more bytes than its capacity allows, and returns an item
+// to take off that node, together with the node's index. It picks the smallest copy that removes
+// the excess, or the largest copy if none is big enough. It returns -1, -1 if all copies fit.
 func tooMuch(items []item, at [][]int, capacity []int64) (index, place int) {
 	copied := make([]int64, len(capacity))
 	each(items, at, func(_ int, c choice) { copied[c.place] += c.cost[bytes] })
@@ -162,7 +171,7 @@ func tooMuch(items []item, at [][]int, capacity []int64) (index, place int) {
 	return -1, -1
 }
 
-// each calls f for each copy, with the choice that it has.
+// each calls f for every assigned copy, with the index of its item and the choice that was taken.
 func each(items []item, at [][]int, f func(i int, c choice)) {
 	for i, it := range items {
 		for _, c := range it.choices {

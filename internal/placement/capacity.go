@@ -6,20 +6,22 @@ import (
 	"slices"
 )
 
-// Shares of a node's capacity. Copies stop below the share at which replicas leave again, so none
-// goes back and forth.
+// Thresholds of fullness, as fractions of a node's capacity. Each kind of copy stops at or below
+// the threshold at which the node would give that replica away again, so replicas do not move back
+// and forth.
 const (
-	evenUpTo     = 0.70 // a copy that only evens out numbers or bytes may fill a node so far
-	almostFull   = 0.80 // beyond this a node gives replicas away, which may fill another so far
-	zonesUpTo    = 0.85 // a copy into another zone may fill a node so far
-	quiteFull    = 0.95 // beyond this a node gives replicas away even if they lose a zone
-	reliefMargin = 0.10 // who takes such a replica stays so much less full than the node was
+	evenUpTo     = 0.70 // limit for copies that only even out replica counts or bytes
+	almostFull   = 0.80 // a fuller node gives replicas away; they may fill other nodes up to this limit
+	zonesUpTo    = 0.85 // limit for copies that improve the spread of a shard over zones
+	quiteFull    = 0.95 // a fuller node gives replicas away even if their shards then span fewer zones
+	reliefMargin = 0.10 // the receiver of such a replica must stay this far below the giver's fullness
 
-	// sameSize: machines of one type differ a little in their memory, which shall move nothing.
+	// sameSize is the capacity ratio down to which two nodes count as equally large. Machines of
+	// the same type differ slightly in memory, and such differences should not move replicas.
 	sameSize = 0.9
 )
 
-// fullness is the share of the node's capacity that so many bytes take; 0 if that is not known.
+// fullness returns bytes as a fraction of the node's capacity, or 0 if the capacity is unknown.
 func (n *Node) fullness(bytes int64) float64 {
 	if n.Capacity <= 0 {
 		return 0
@@ -27,7 +29,8 @@ func (n *Node) fullness(bytes int64) float64 {
 	return float64(bytes) / float64(n.Capacity)
 }
 
-// stored is the bytes of all replicas on a node, as if learners had caught up.
+// stored returns the total size of all replicas on a node. A replica that is still catching up
+// counts with its full size.
 func (c *Cluster) stored(node string) (bytes int64) {
 	for _, s := range c.Shards {
 		if slices.Contains(s.Voters, node) || slices.Contains(s.Learners, node) || slices.Contains(s.ReadReplicas, node) || slices.Contains(s.NewReadReplicas, node) {
@@ -37,7 +40,8 @@ func (c *Cluster) stored(node string) (bytes int64) {
 	return bytes
 }
 
-// room is how many bytes may be copied to each node until it has this share of its capacity.
+// room returns, for each node, how many more bytes can be copied to it before it is filled to the
+// given fraction of its capacity.
 func (c *Cluster) room(share float64) []int64 {
 	room := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -53,8 +57,9 @@ func (c *Cluster) roomOn(n Node, share float64) int64 {
 	return min(n.FreeBytes, int64(share*float64(n.Capacity))-c.stored(n.Name))
 }
 
-// shares says how much one replica counts on each node: the smaller the node, the more. A node
-// whose capacity is not known counts like the largest.
+// shares returns, for each node, the weight with which one replica counts on it. The weight is
+// inversely proportional to the node's capacity, so smaller nodes get fewer replicas. A node of
+// unknown capacity is treated like the largest node.
 func (c *Cluster) shares() []int64 {
 	const unit, smallest = 1000, 1e-6
 	order := make([]int, len(c.Nodes))
@@ -63,7 +68,7 @@ func (c *Cluster) shares() []int64 {
 	}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(c.Nodes[b].Capacity, c.Nodes[a].Capacity) })
 	shares := slices.Repeat([]int64{unit}, len(c.Nodes))
-	size := 1.0 // of the nodes that count alike, relative to the largest
+	size := 1.0 // capacity of the current group of equally large nodes, relative to the largest node
 	for _, i := range order {
 		if c.Nodes[i].Capacity <= 0 {
 			break
@@ -85,16 +90,18 @@ type relief struct {
 	free    []int64 // bytes that may still be copied to each node
 }
 
-// reliefMove takes the replica of the shard with this index from one node to another.
+// reliefMove moves one replica from one node to another. The field shard is an index into
+// Cluster.Shards.
 type reliefMove struct {
 	shard    int
 	from, to choice
-	rank     [5]float64 // less is better, from left to right
+	rank     [5]float64 // compared from left to right; lower is better
 }
 
-// relieve changes the places of replicas until no node that is almost full can give one away.
+// relieve changes the assignment at, moving replicas off nodes that are almost full, until no such
+// move is possible.
 //
-// It ends, because each move leaves both nodes less full than the fuller one was.
+// The loop terminates because each move leaves both nodes less full than the fuller one was before.
 func (c *Cluster) relieve(items []item, at [][]int) {
 	r := relief{cluster: c, items: items, at: at, held: make([]int64, len(c.Nodes)), free: c.room(almostFull)}
 	each(items, at, func(i int, to choice) { r.count(i, to, 1) })
@@ -126,8 +133,10 @@ func (r *relief) best() (best reliefMove, found bool) {
 	return best, found
 }
 
-// judge prefers moves that keep the zones, then those that have begun, then those from the fullest
-// node, then those that leave both nodes least full, then those to the emptiest node.
+// judge ranks the move of a replica and reports whether the move is allowed. In order of priority,
+// it prefers moves that keep the shard's spread over zones, moves whose copy has already begun,
+// moves from the fullest node, moves that leave the fuller of the two nodes least full, and moves
+// to the emptiest node.
 func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool) {
 	size, was := r.cluster.Shards[shard].Bytes, r.fullness(from.place, 0)
 	if size == 0 || to.cost[leaving] > 0 || slices.Contains(r.at[shard], to.place) ||
@@ -144,7 +153,7 @@ func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool)
 	inZoneOf := func(c choice) int { return r.cluster.othersInZone(others, r.cluster.Nodes[c.place].Name) }
 	morePairs := max(inZoneOf(to)-inZoneOf(from), 0)
 	if nodes := r.cluster.Nodes; r.cluster.isInLeaderZone(&nodes[from.place]) && !r.cluster.isInLeaderZone(&nodes[to.place]) && inZoneOf(from) == 0 {
-		morePairs++ // to lose the zone of leaders counts alike, or the replica would come back
+		morePairs++ // count leaving the leader zone as losing a zone, or the next plan would undo the move
 	}
 	after := max(r.fullness(from.place, -size), r.fullness(to.place, size))
 	rank := [5]float64{float64(morePairs), float64(to.cost[moves]), -was, after, r.fullness(to.place, size)}

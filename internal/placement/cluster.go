@@ -12,49 +12,51 @@ import (
 // DefaultFactor is how many replicas a shard has if the cluster does not say otherwise.
 const DefaultFactor = 3
 
-// Cluster is what the plans depend on.
+// Cluster is the input of all planning: the nodes, the shards and the settings.
 type Cluster struct {
 	Nodes        []Node
 	Shards       []Shard
-	Factor       int           // replicas of each shard; 0 is DefaultFactor
-	LeaderZone   string        // leaders shall be in this zone; "": in any
-	ReplaceAfter time.Duration // a node that is unreachable for so long gets no more time to come back
+	Factor       int           // number of replicas per shard; 0 means DefaultFactor
+	LeaderZone   string        // preferred zone for leaders; "" means no preference
+	ReplaceAfter time.Duration // how long a node may be unreachable before its replicas are replaced
 }
 
 // Node is a member of the cluster.
 type Node struct {
 	Name           string        // unique
 	Zone           string        // nodes of one zone may fail together
-	Capacity       int64         // bytes of data that its memory and its disk are made for; 0: not known
+	Capacity       int64         // bytes of data that its memory and disk can hold in total; 0 if unknown
 	FreeBytes      int64         // bytes that it can store in addition to what it has
-	UnreachableFor time.Duration // 0 if it answers
-	Draining       bool          // it shall have no replicas
-	DiskFails      bool          // it loses only spare replicas, gets no new ones, and leads only if it must
-	SlowLink       bool          // it becomes a leader only if it must
+	UnreachableFor time.Duration // 0 if the node is reachable
+	Draining       bool          // all its replicas should move to other nodes
+	DiskFails      bool          // it gets no new replicas, loses only surplus ones, and becomes leader only as a last resort
+	SlowLink       bool          // it becomes leader only as a last resort
 	NonVoting      bool          // it gets only read replicas
 }
 
-// Shard says where a shard is now.
+// Shard describes a shard and the current locations of its replicas.
 type Shard struct {
 	Number   wire.Shard // unique
 	Bytes    int64
 	Load     int64    // operations per second
 	Voters   []string // names of nodes
-	Learners []string // nodes with a replica that does not vote yet, from a step that did not end
+	Learners []string // nodes whose replica is being added and does not vote yet
 	Leader   string   // "" if there is none
-	// ReadReplicas are non-voting nodes whose replicas serve reads. Those in NewReadReplicas are
-	// still catching up. Neither are in Learners.
+	// ReadReplicas lists the non-voting nodes whose replicas serve reads, and NewReadReplicas those
+	// whose replicas are still catching up. None of these nodes appear in Learners.
 	ReadReplicas, NewReadReplicas []string
 
-	// For NextSplit.
-	BusyFor              time.Duration // for how long its load has been SplitLimits.Load or more
-	NotBySize, NotByLoad bool          // such a split would not help: one key has too much
+	// The remaining fields are used only by NextSplit.
+	BusyFor              time.Duration // how long the load has been at or above SplitLimits.Load
+	NotBySize, NotByLoad bool          // a split by size or by load would not help, because one key dominates
 }
 
-// notListed is for how long a node is unreachable that has replicas but is not in Cluster.Nodes.
+// notListed is the value of UnreachableFor for a node that holds replicas but is missing from
+// Cluster.Nodes.
 const notListed = time.Duration(math.MaxInt64)
 
-// normal is a copy of the cluster that may be changed: sorted, with all nodes and a factor.
+// normal returns a normalized copy of the cluster that the caller may modify. In the copy, nodes
+// and shards are sorted, every node that holds a replica is listed, and Factor is set.
 func (c Cluster) normal() Cluster {
 	if c.Factor <= 0 {
 		c.Factor = DefaultFactor
@@ -75,7 +77,7 @@ func (c Cluster) normal() Cluster {
 	return c
 }
 
-// node finds a node by its name, nil if there is none.
+// node returns the node with the given name, or nil.
 func (c *Cluster) node(name string) *Node {
 	for i := range c.Nodes {
 		if c.Nodes[i].Name == name {
@@ -85,7 +87,7 @@ func (c *Cluster) node(name string) *Node {
 	return nil
 }
 
-// shard finds a shard by its number, nil if there is none.
+// shard returns the shard with the given number, or nil.
 func (c *Cluster) shard(number wire.Shard) *Shard {
 	for i := range c.Shards {
 		if c.Shards[i].Number == number {
@@ -97,13 +99,15 @@ func (c *Cluster) shard(number wire.Shard) *Shard {
 
 func (n *Node) isReachable() bool { return n.UnreachableFor == 0 }
 
-// isHealthy reports whether the node can take replicas of its kind.
+// isHealthy reports whether the node can accept new replicas: voters, or read replicas if it is a
+// non-voting node.
 func (n *Node) isHealthy() bool { return n.isReachable() && !n.Draining && !n.DiskFails }
 
 // usable reports whether the node can take voters.
 func (n *Node) usable() bool { return n.isHealthy() && !n.NonVoting }
 
-// leaves reports whether the replicas of the node shall go to others.
+// leaves reports whether the node's replicas should move to other nodes, because it is being
+// drained or has been unreachable for ReplaceAfter.
 func (c *Cluster) leaves(n *Node) bool {
 	return n.Draining || !n.isReachable() && n.UnreachableFor >= c.ReplaceAfter
 }
@@ -118,12 +122,12 @@ func (c *Cluster) reachableVoters(s *Shard) (names []string) {
 	return names
 }
 
-// staying lists those of the nodes that need not give their replicas away.
+// staying returns the given nodes without those whose replicas have to move away.
 func (c *Cluster) staying(nodes []string) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return c.leaves(c.node(name)) })
 }
 
-// othersInZone counts those of the nodes that share the zone of one node, without that one.
+// othersInZone counts how many of nodes, apart from node itself, are in the same zone as node.
 func (c *Cluster) othersInZone(nodes []string, node string) (others int) {
 	for _, name := range nodes {
 		if name != node && c.node(name).Zone == c.node(node).Zone {
@@ -133,7 +137,7 @@ func (c *Cluster) othersInZone(nodes []string, node string) (others int) {
 	return others
 }
 
-// held counts the voters on a node, and their bytes.
+// held returns the number of voters on a node and their total size.
 func (c *Cluster) held(node string) (replicas int, bytes int64) {
 	for _, s := range c.Shards {
 		if slices.Contains(s.Voters, node) {
@@ -144,7 +148,7 @@ func (c *Cluster) held(node string) (replicas int, bytes int64) {
 	return replicas, bytes
 }
 
-// led counts the shards that a node leads, and their operations per second.
+// led returns the number of shards that a node leads and their total operations per second.
 func (c *Cluster) led(node string) (shards int, load int64) {
 	for _, s := range c.Shards {
 		if s.Leader == node {

@@ -10,9 +10,10 @@ import (
 // ErrNoNode is returned for a node that the cluster does not have.
 var ErrNoNode = errors.New("the cluster has no such node")
 
-// Drain plans how all replicas leave a node, for example to see what it costs. If not all of them
-// can, the error says why and what would help; the plan then has what is possible. It is an error,
-// too, if the drain of another node could no longer end.
+// Drain plans the move of all replicas off a node, for example to show what a drain would cost. If
+// some replicas cannot move, the error says why and what would help, and the plan contains the
+// steps that are possible. Drain also returns an error if draining this node would keep the drain
+// of another node from finishing.
 func Drain(c Cluster, node string) (Plan, error) {
 	c = c.normal()
 	n := c.node(node)
@@ -20,12 +21,14 @@ func Drain(c Cluster, node string) (Plan, error) {
 		return Plan{}, fmt.Errorf("drain %s: %w", node, ErrNoNode)
 	}
 	otherwise, _ := c.rebalance()
-	// An unreachable node stops other drains for a while, which hides what they need.
+	// An unreachable node pauses other drains, which hides the space that they will need. So also
+	// compare the plans for the time when the unreachable nodes are back.
 	otherwiseLater, _ := withUnreachableNodesBack(otherwise).rebalance()
 	n.Draining = true
 	after, plan := c.rebalance()
 	if replicas, _ := after.held(node); replicas > 0 {
-		// The node is drained only in this plan, so the error must not say that it is.
+		// The drain is only hypothetical, so remove the words that call the node drained from the
+		// error.
 		why := strings.ReplaceAll(strings.Join(plan.Blocked, "; "), whyLeaves(n)+", but ", "")
 		return plan, fmt.Errorf("drain %s: %s cannot leave it: %s", node, count(replicas, "replica"), why)
 	}
@@ -42,8 +45,8 @@ func Drain(c Cluster, node string) (Plan, error) {
 	return plan, nil
 }
 
-// withUnreachableNodesBack is the cluster after all nodes that do not count as lost yet have
-// answered.
+// withUnreachableNodesBack returns a copy of the cluster in which every node that has been
+// unreachable for less than ReplaceAfter is reachable again.
 func withUnreachableNodesBack(c Cluster) Cluster {
 	c.Nodes = slices.Clone(c.Nodes)
 	for i, n := range c.Nodes {

@@ -2,16 +2,16 @@ package placement
 
 import "slices"
 
-// spread says where the copies of items are, and evens out the weight of the places.
+// spread holds an assignment of copies to nodes, and evens out the total weight on the nodes.
 type spread struct {
 	zones    []int
 	shares   []int64   // see assign
-	weights  []int64   // of a copy of each item
-	homes    []int     // of each item
-	on       [][]int   // items on each place
-	held     []int64   // weight on each place
-	prices   [][]int64 // of each item on each place: what is copied there, or -1 if it may not be there
-	capacity []int64   // how much may be copied to each place
+	weights  []int64   // by item: the weight of one copy
+	homes    []int     // by item: its home zone
+	on       [][]int   // by node: the items that have a copy there
+	held     []int64   // by node: the total weight of its copies
+	prices   [][]int64 // by item and node: the cost of copying it there, or -1 if that is not allowed
+	capacity []int64   // by node: how many more bytes may be copied there
 }
 
 func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) *spread {
@@ -34,15 +34,18 @@ func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) 
 	return s
 }
 
-// exchange swaps copies between two places of one size, or moves one to such a place that has one
-// less. So each number of copies remains as even as it was. It begins only if the heavier of two
-// places can get rid of begin/100 of its weight, and then goes on while one can get rid of end/100.
-// Without this distance, small changes of the weights would cause exchanges again and again.
+// exchange evens out the weights of equally large nodes. It swaps two copies between two nodes, or
+// moves one copy to a node that has one copy fewer, so the numbers of copies stay as even as they
+// were.
 //
-// Cheap exchanges come first. An exchange may copy at most four times the bytes by which it
-// lightens the heavier place.
+// Exchanging starts only if some exchange reduces the weight of the heavier node by at least begin
+// percent. It then continues as long as an exchange gains at least end percent. Without this
+// hysteresis, small changes in weight would trigger exchanges again and again.
 //
-// It ends, because each exchange lowers the sum of the squares of the places' weights.
+// Cheap exchanges are made first. An exchange may copy at most four times as many bytes as it takes
+// off the heavier node.
+//
+// The loop terminates because each exchange lowers the sum of the squares of the nodes' weights.
 func (s *spread) exchange(begin, end int64) {
 	for _, copied := range []int64{1, 2, 4} {
 		for percent := begin; s.exchangeAll(percent, copied); percent = end {
@@ -61,11 +64,13 @@ func (s *spread) exchangeAll(percent, copied int64) (changed bool) {
 	return changed
 }
 
-// none takes the place of an item where one copy moves and none comes back.
+// none stands for the second item of an exchange in which one copy moves and no copy comes back.
 const none = -1
 
-// exchangeBetween does the cheapest exchange between two places that makes the heavier one, a,
-// lighter by percent/100. Of equally cheap ones it takes the one that evens out most.
+// exchangeBetween makes the cheapest exchange between the heavier node a and the node b that lowers
+// the larger of their weights by at least percent. The exchange may copy at most copied times the
+// weight that it gains. Among equally cheap exchanges, it picks the one that evens out the weights
+// most. It reports whether it found an exchange.
 func (s *spread) exchangeBetween(a, b int, percent, copied int64) bool {
 	most := s.held[a] - s.held[a]*percent/100
 	back := s.on[b]
@@ -102,7 +107,8 @@ func (s *spread) exchangeBetween(a, b int, percent, copied int64) bool {
 	return true
 }
 
-// copied is how much more is copied to a and to b if x goes from a to b, and y from b to a.
+// copied returns how many additional bytes have to be copied to the nodes a and b if item x moves
+// from a to b and item y moves from b to a.
 func (s *spread) copied(x, y, a, b int) (toA, toB int64) {
 	toA, toB = -s.prices[x][a], s.prices[x][b]
 	if y != none {
@@ -111,8 +117,9 @@ func (s *spread) copied(x, y, a, b int) (toA, toB int64) {
 	return toA, toB
 }
 
-// mayMove reports whether an item can go from one place to another, without more copies in one
-// zone, and without its last copy leaving its home.
+// mayMove reports whether a copy of item x may move from one node to another. The move must not
+// concentrate the item's copies in fewer zones, and must not take the last copy out of the item's
+// home zone.
 func (s *spread) mayMove(x, from, to int) bool {
 	if s.prices[x][from] < 0 || s.prices[x][to] < 0 || slices.Contains(s.on[to], x) {
 		return false
@@ -151,7 +158,7 @@ func (s *spread) move(x, from, to int) {
 	s.held[to] += s.weights[x]
 }
 
-// places lists the places of each item.
+// places returns the node indexes of each item.
 func (s *spread) places() [][]int {
 	at := make([][]int, len(s.weights))
 	for place, items := range s.on {

@@ -4,8 +4,8 @@ import "slices"
 
 func (c *Cluster) isInLeaderZone(n *Node) bool { return c.LeaderZone != "" && n.Zone == c.LeaderZone }
 
-// leaderZoneNumber is the number that zones gives to the zone of leaders; 0 if there is none. Each
-// shard needs a voter there.
+// leaderZoneNumber returns the number that Cluster.zones assigns to the leader zone, or 0 if there
+// is no such zone. Each shard needs a voter in that zone.
 func (c *Cluster) leaderZoneNumber() int {
 	for place, zone := range c.zones() {
 		if c.isInLeaderZone(&c.Nodes[place]) {
@@ -15,8 +15,8 @@ func (c *Cluster) leaderZoneNumber() int {
 	return 0
 }
 
-// preferLeaderZone keeps those choices for a leader that are in the zone of leaders, if there are
-// any on nodes that are not drained.
+// preferLeaderZone narrows the candidates for a shard's leader to the nodes in the leader zone that
+// are not being drained. If there is no such candidate, it returns choices unchanged.
 func (c *Cluster) preferLeaderZone(choices []choice) []choice {
 	preferred := slices.DeleteFunc(slices.Clone(choices), func(one choice) bool {
 		n := &c.Nodes[one.place]

@@ -5,19 +5,20 @@ import (
 	"slices"
 )
 
-// graph carries a flow of least cost, which grows by one unit at a time along the cheapest path:
-// the method of successive shortest paths (Ahuja, Magnanti and Orlin, "Network Flows", 1993,
-// section 9.7, and 14.5 for prices that rise). Costs need only be added and compared, so a list of
-// numbers that is compared from left to right works as well as one number.
+// graph computes a minimum-cost flow by the method of successive shortest paths, which adds one
+// unit of flow at a time along the cheapest path (Ahuja, Magnanti and Orlin, "Network Flows", 1993,
+// section 9.7, and section 14.5 for convex costs). The method only adds and compares costs, so a
+// lexicographically ordered vector of numbers works as well as a single number.
 type graph struct {
 	arcs []arc
-	of   [][]int // the arcs that begin or end at a vertex
-	// potential keeps the price of each arc that can be used at 0 or above, as Dijkstra's algorithm
-	// needs: price + potential[from] - potential[to].
+	of   [][]int // by vertex: the indexes of the arcs that begin or end there
+	// potential holds a value for each vertex such that the reduced price of every usable arc,
+	// price + potential[from] - potential[to], is not negative. Dijkstra's algorithm requires that.
 	potential []cost
 }
 
-// arc costs price for the first unit, and rise more for each further one.
+// arc is an edge that carries at most limit units of flow. The first unit costs price, and each
+// further unit costs rise more than the previous one.
 type arc struct {
 	from, to    int
 	flow, limit int
@@ -42,8 +43,9 @@ func (g *graph) add(a arc) (index int) {
 	return index
 }
 
-// step is where one unit can go from a vertex by an arc, and its price. Against the arc's direction
-// it takes a unit back.
+// step returns the vertex that one unit of flow reaches when it leaves vertex along the arc with
+// this index, the price of doing so, and whether it is possible. Going against the direction of the
+// arc cancels a unit of existing flow and refunds its price.
 func (g *graph) step(vertex, index int) (to int, price cost, ok bool) {
 	a := &g.arcs[index]
 	if a.from == vertex {
@@ -66,8 +68,8 @@ func (g *graph) push(from, to int) {
 	}
 }
 
-// cheapestPath finds the arc that leads to each vertex on the path, by Dijkstra's algorithm, and
-// brings the potentials up to date.
+// cheapestPath runs Dijkstra's algorithm and updates the potentials. For each vertex on the
+// cheapest path, the result holds the index of the arc that leads to that vertex.
 func (g *graph) cheapestPath(from, to int) (by []int) {
 	by = slices.Repeat([]int{-1}, len(g.of))
 	distance := make([]cost, len(g.of))
@@ -78,7 +80,7 @@ func (g *graph) cheapestPath(from, to int) (by []int) {
 		if v == to {
 			break
 		}
-		if done[v] { // it was reached again, by a cheaper path
+		if done[v] { // an outdated queue entry: v was already reached by a cheaper path
 			continue
 		}
 		closed, done[v] = append(closed, v), true
@@ -100,13 +102,13 @@ func (g *graph) cheapestPath(from, to int) (by []int) {
 	return by
 }
 
-// reached is a vertex and its distance by some path.
+// reached is a queue entry: a vertex and the length of one path to it.
 type reached struct {
 	vertex   int
 	distance cost
 }
 
-// queue is a heap with the least distance first, and of equal ones the vertex that was made first.
+// queue is a min-heap ordered by distance. Ties go to the vertex that was created first.
 type queue []reached
 
 func (q queue) Len() int      { return len(q) }

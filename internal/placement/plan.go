@@ -19,14 +19,15 @@ const (
 	AddReadReplica             // make a replica of the shard on the node that never votes
 )
 
-// Step is one change. It can be carried out, repeated and checked alone.
+// Step is a single change of the placement. It can be carried out, repeated and checked on its own.
 type Step struct {
 	Kind   Kind
 	Shard  wire.Shard
 	Node   string
 	Bytes  int64  // how much is copied to the node
-	Reason string // for people
-	// Waits says that the copy counts on room that earlier steps of other shards have yet to free.
+	Reason string // human-readable explanation
+	// Waits is set if the copy relies on space that earlier steps of other shards still have to
+	// free.
 	Waits bool
 }
 
@@ -43,11 +44,12 @@ func (s Step) String() string {
 	}
 }
 
-// Plan is a list of steps, to be carried out in this order. Between two steps, no shard has fewer
-// voters that answer than before, unless it had more than the replication factor asks for.
+// Plan is a list of steps, to be carried out in order. At no point in the plan does a shard have
+// fewer reachable voters than at the start, unless it had more voters than the replication factor.
 type Plan struct {
 	Steps []Step
-	// Blocked says, for people, which shards cannot be as they should, and what would help.
+	// Blocked holds human-readable messages about shards that cannot reach their desired placement,
+	// and what would help.
 	Blocked []string
 }
 
@@ -73,23 +75,23 @@ func Create(nodes []Node, shards, factor int) []Shard {
 	return c.Shards
 }
 
-// Rebalance plans the way from the present placement to a good one. When all steps have been
-// carried out, and nothing else has changed, the next plan has no steps.
+// Rebalance plans the steps from the current placement to a good one. Once all steps have been
+// carried out, the next plan is empty, unless something else has changed.
 //
-// It copies the fewest bytes that are possible, with two exceptions. Where a node has hardly enough
-// capacity, or shards differ so much in size that replicas are exchanged, nothing is proved. In
-// small clusters with such shards, 9 of 10 plans copied the fewest bytes, and all together 3 % more
-// (TestBytesWithLargeShards).
+// The plan copies as few bytes as possible. There are two cases without this guarantee: when a node
+// has barely enough capacity, and when shards differ so much in size that replicas are exchanged.
+// In small clusters with such shards, 9 of 10 plans were optimal, and all plans together copied 3 %
+// more than the optimum (see TestBytesWithLargeShards).
 func Rebalance(c Cluster) Plan {
 	_, plan := c.rebalance()
 	return plan
 }
 
-// rebalance also returns the cluster as it is when the plan has been carried out.
+// rebalance is like Rebalance, but also returns the cluster as it will be after the plan.
 func (c Cluster) rebalance() (after Cluster, plan Plan) {
 	p := planner{cluster: c.normal()}
-	// Capacity becomes free only when a replica has been removed. What needs it is planned
-	// afterwards.
+	// Space becomes free only once a replica has been removed, so copies that need this space are
+	// planned in a later pass.
 	for more := true; more; {
 		before := len(p.steps)
 		p.pass()
@@ -98,11 +100,11 @@ func (c Cluster) rebalance() (after Cluster, plan Plan) {
 		}
 		more = len(p.steps) > before
 	}
-	p.placeReadReplicas() // last: no voter and no leader waits for them
+	p.placeReadReplicas() // planned last, so that no step for a voter or leader waits for a read replica
 	return p.cluster, Plan{Steps: p.steps, Blocked: p.cluster.blocked()}
 }
 
-// planner carries out each step that it plans on its copy of the cluster.
+// planner collects steps, and applies each step to its own copy of the cluster as it plans it.
 type planner struct {
 	cluster Cluster
 	steps   []Step
@@ -127,9 +129,10 @@ func (p *planner) pass() {
 	}
 }
 
-// continuedTarget is the target as it was before the present copies began, if that needs them all.
-// Capacity and exchanges are judged greedily, so a copy that has begun could lead to another
-// target, which gives that copy up, and so on for ever.
+// continuedTarget is like target, but tries not to abandon copies that are in progress. It computes
+// the target as if those copies had not begun, and uses the result if it includes all of them. This
+// is needed because capacity and exchanges are decided greedily: starting a copy could change the
+// target so that the copy is abandoned, which would restore the old target, and so on forever.
 func (c *Cluster) continuedTarget() (voters [][]string, leaders []string) {
 	before := c.normal()
 	for _, s := range c.Shards {
@@ -146,7 +149,8 @@ func (c *Cluster) continuedTarget() (voters [][]string, leaders []string) {
 	return voters, leaders
 }
 
-// urgent lists the indexes of the shards, those with the fewest voters that answer first.
+// urgent returns the indexes of all shards, sorted so that the shards with the fewest reachable
+// voters come first.
 func (c *Cluster) urgent() []int {
 	order, reachable := make([]int, len(c.Shards)), make([]int, len(c.Shards))
 	for i := range order {
@@ -156,11 +160,12 @@ func (c *Cluster) urgent() []int {
 	return order
 }
 
-// removeSpare removes the replicas that no other one replaces. That comes first, so that majorities
-// stay small. It reports false if the shard cannot do without one of them at the moment.
+// removeSpare removes the surplus replicas of a shard, which are those that need no replacement.
+// This is done before any replica is added, to keep majorities small. It reports false if a surplus
+// voter cannot be removed at the moment because the majority depends on it.
 func (p *planner) removeSpare(s *Shard, target []string, leader string) bool {
 	for _, name := range without(s.Learners, target) {
-		p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "it was begun for an earlier plan"})
+		p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "it was added for an earlier plan and is no longer needed"})
 	}
 	for len(s.Voters) > len(target) {
 		spare := without(s.Voters, slices.Concat(target, p.cluster.neededForMajority(s)))
@@ -176,8 +181,9 @@ func (p *planner) removeSpare(s *Shard, target []string, leader string) bool {
 	return true
 }
 
-// neededForMajority lists the working voters of a shard if they are a majority, but would be none
-// after one of them is removed. A voter whose disk fails answers, but stores no entry.
+// neededForMajority returns the working voters of a shard if they form a majority that would be
+// lost by removing any one of them, and nil otherwise. A voter with a failing disk does not count
+// as working, because it is reachable but cannot store entries.
 func (c *Cluster) neededForMajority(s *Shard) []string {
 	working := slices.DeleteFunc(c.reachableVoters(s), func(name string) bool { return c.node(name).DiskFails })
 	if 2*len(working) != len(s.Voters)+1 {
@@ -186,11 +192,11 @@ func (c *Cluster) neededForMajority(s *Shard) []string {
 	return working
 }
 
-// moveReplicas brings a shard without spare replicas to the target. Each replica goes after a new
-// one was added.
+// moveReplicas plans the steps that bring a shard without surplus replicas to its target. An old
+// replica is removed only after its replacement has been added.
 func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 	added, removed := without(target, s.Voters), without(s.Voters, target)
-	if slices.Contains(added, leader) { // first, so that it can take over before the old one is removed
+	if slices.Contains(added, leader) { // add the future leader first, so that it can take over before the old leader is removed
 		added = append([]string{leader}, without(added, []string{leader})...)
 	}
 	for i, name := range added {
@@ -200,7 +206,7 @@ func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 		}
 		add := Step{Kind: AddReplica, Shard: s.Number, Node: name, Bytes: s.Bytes, Reason: p.cluster.whyAdd(s, from, name)}
 		if slices.Contains(s.Learners, name) {
-			add.Bytes = 0 // was counted when it began
+			add.Bytes = 0 // these bytes were counted when the copy began
 		}
 		p.do(add)
 		if from != "" {
@@ -210,8 +216,9 @@ func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 	}
 }
 
-// successor is who takes over if the replica on node from leads: the planned leader, or while that
-// has no replica yet, another voter. One that stays is preferred.
+// successor returns the node that should take over leadership before the replica on node from is
+// removed. That is the planned leader if it is already a reachable voter. Otherwise it is another
+// reachable voter, preferably one that is part of the target.
 func (c *Cluster) successor(s *Shard, from string, target []string, leader string) string {
 	others := without(c.reachableVoters(s), []string{from})
 	for _, name := range slices.Concat([]string{leader}, target, others) {
@@ -222,7 +229,8 @@ func (c *Cluster) successor(s *Shard, from string, target []string, leader strin
 	return leader
 }
 
-// remove hands over leadership first, if the node has it.
+// remove plans the removal of the replica on node. If that replica leads the shard, leadership is
+// first handed to leader.
 func (p *planner) remove(s *Shard, node, leader, reason string) {
 	if s.Leader == node {
 		p.do(Step{Kind: MoveLeader, Shard: s.Number, Node: leader, Reason: "the replica on node " + node + " will be removed"})
@@ -235,7 +243,7 @@ func (p *planner) do(s Step) {
 	p.cluster.apply(s)
 }
 
-// apply changes the cluster as the step does.
+// apply updates the cluster as if the step had been carried out.
 func (c *Cluster) apply(step Step) {
 	s, n := c.shard(step.Shard), c.node(step.Node)
 	only := []string{step.Node}
@@ -256,15 +264,16 @@ func (c *Cluster) apply(step Step) {
 	}
 }
 
-// nextRemoved chooses which replica of a shard is removed first, after one on the node added: one
-// that does not answer; then one that its zone can do without; then one whose zone has most
-// others; the leader last.
+// nextRemoved chooses which of the nodes in removed loses its replica next, assuming that a replica
+// has just been added on the node added (if that is not ""). In order of priority, it prefers an
+// unreachable node, a node whose removal does not cost the shard a zone, a node in the zone with
+// the most other voters, and a node that is not the leader.
 func (c *Cluster) nextRemoved(s *Shard, removed []string, added string) string {
 	voters := c.reachableVoters(s)
 	if added != "" {
 		voters = append(voters, added)
 	}
-	staying := c.staying(voters) // a drained node does not count for its zone
+	staying := c.staying(voters) // a leaving node does not count as covering its zone
 	rank := func(name string) (r [4]int) {
 		if c.node(name).isReachable() {
 			r[0] = 1

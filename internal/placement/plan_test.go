@@ -51,7 +51,7 @@ func TestRebalance(t *testing.T) {
 			nodes:  []string{"n1", "n2", "n3 unreachable=7m", "n4 disk-fails", "n5"},
 			shards: []string{"n1* n2 n3 +n4"},
 			want: []string{
-				"remove the replica of shard 0 from node n4: it was begun for an earlier plan",
+				"remove the replica of shard 0 from node n4: it was added for an earlier plan and is no longer needed",
 				"add a replica of shard 0 on node n5: node n3 has been unreachable for 7m0s",
 				"remove the replica of shard 0 from node n3: the one on node n5 replaces it",
 			},

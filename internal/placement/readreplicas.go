@@ -6,16 +6,17 @@ import (
 	"slices"
 )
 
-// readZone is the non-voting nodes of one zone. Together they have one read replica of each shard.
-// Nothing else depends on where these are, so they need no solver.
+// readZone describes the non-voting nodes of one zone, which together hold one read replica of each
+// shard. No other decision depends on where read replicas are, so they are placed greedily, without
+// the solver.
 type readZone struct {
 	cluster *Cluster
 	name    string
 	held    map[string]int   // by node: the number of its read replicas
-	shares  map[string]int64 // by node: how much one of them counts, see Cluster.shares
+	shares  map[string]int64 // by node: the weight of one read replica; see Cluster.shares
 }
 
-// readZones lists the zones that have non-voting nodes, by name.
+// readZones returns the zones that have non-voting nodes, sorted by name.
 func (c *Cluster) readZones() (zones []*readZone) {
 	shares := c.shares()
 	for place, n := range c.Nodes {
@@ -47,13 +48,15 @@ func (z *readZone) holders(s *Shard) []string {
 	})
 }
 
-// load is how full a node counts with so many more replicas.
+// load returns the weighted number of read replicas that node would hold with more additional
+// replicas.
 func (z *readZone) load(node string, more int) int64 {
 	return int64(z.held[node]+more) * z.shares[node]
 }
 
-// emptiest returns the healthy node with the least load among those that have space for a new
-// replica of a shard; "" if there is none.
+// emptiest returns the best node of the zone for a new read replica of the shard: the healthy node
+// with the lowest load that has enough space and no replica of the shard yet. It returns "" if
+// there is no such node.
 func (z *readZone) emptiest(s *Shard) (best string) {
 	holders := z.holders(s)
 	for _, n := range z.cluster.Nodes {
@@ -65,11 +68,12 @@ func (z *readZone) emptiest(s *Shard) (best string) {
 	return best
 }
 
-// kept returns the node whose replica of a shard stays in the zone; "" if none does.
+// kept returns the node of the zone that should keep its existing read replica of the shard, or ""
+// if no node should.
 func (z *readZone) kept(s *Shard) string {
 	c := z.cluster
 	staying := slices.DeleteFunc(c.staying(z.holders(s)), func(name string) bool {
-		return c.node(name).DiskFails && slices.Contains(s.NewReadReplicas, name) // it would never catch up
+		return c.node(name).DiskFails && slices.Contains(s.NewReadReplicas, name) // a new replica on a failing disk would never catch up
 	})
 	if healthy := slices.DeleteFunc(slices.Clone(staying), func(name string) bool { return !c.node(name).isHealthy() }); len(healthy) > 0 {
 		staying = healthy
@@ -81,7 +85,8 @@ func (z *readZone) kept(s *Shard) string {
 }
 
 // placeReadReplicas gives each zone with non-voting nodes one read replica of each shard, and
-// spreads them over these nodes by capacity. Only a leader with a majority can change them.
+// spreads the replicas over those nodes in proportion to capacity. It skips shards that have no
+// leader or no reachable majority, because their membership cannot be changed.
 func (p *planner) placeReadReplicas() {
 	for _, z := range p.cluster.readZones() {
 		for more := true; more; { // a removal may make space for another shard
@@ -98,11 +103,12 @@ func (p *planner) placeReadReplicas() {
 	}
 }
 
-// completeReadReplica leaves a shard with exactly one read replica in a zone, if that is possible.
+// completeReadReplica plans the steps that leave the shard with exactly one read replica in the
+// zone, if that is possible.
 func (p *planner) completeReadReplica(z *readZone, s *Shard) {
 	to := z.kept(s)
 	if to != "" && !p.cluster.node(to).isReachable() {
-		return // it may come back
+		return // the node may still come back
 	}
 	p.moveReadReplica(z, s, cmp.Or(to, z.emptiest(s)), "its zone needs one")
 }
@@ -114,12 +120,13 @@ func (p *planner) spreadReadReplica(z *readZone, s *Shard) {
 	}
 }
 
-// moveReadReplica makes the one on node to the only read replica of a shard in the zone; with ""
-// there is none afterwards. Others are removed when it serves.
+// moveReadReplica plans the steps after which the node named by to holds the shard's only read
+// replica in the zone. If to is "", the zone is left without one. The other read replicas are
+// removed only after the new one serves reads.
 func (p *planner) moveReadReplica(z *readZone, s *Shard, to, reason string) {
 	if to != "" && !slices.Contains(s.ReadReplicas, to) {
 		add := Step{Kind: AddReadReplica, Shard: s.Number, Node: to, Reason: reason}
-		if !slices.Contains(s.NewReadReplicas, to) { // else it was counted when it began
+		if !slices.Contains(s.NewReadReplicas, to) { // a copy in progress has been counted already
 			add.Bytes = s.Bytes
 			z.held[to]++
 		}
@@ -137,7 +144,8 @@ func (p *planner) moveReadReplica(z *readZone, s *Shard, to, reason string) {
 	}
 }
 
-// whyNoReadReplica says in which zone a shard lacks its read replica although a node there works.
+// whyNoReadReplica returns a reason if some zone has a healthy non-voting node but no read replica
+// of the shard. Otherwise it returns the zero reason.
 func whyNoReadReplica(zones []*readZone, s *Shard) reason {
 	for _, z := range zones {
 		works := func(n Node) bool { return n.NonVoting && n.Zone == z.name && n.isHealthy() }

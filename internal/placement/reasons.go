@@ -7,11 +7,13 @@ import (
 	"strings"
 )
 
-// reason says why shards cannot be as they should: the text before and after their numbers.
+// reason is a message about shards that cannot reach their desired placement. It is stored as the
+// text before and the text after the list of shard numbers, so that shards with the same reason can
+// be reported in one message.
 type reason struct{ before, after string }
 
-// whyAdd says why a shard gets a replica on node to, which replaces the one on node from, if that
-// is not "".
+// whyAdd explains why a shard gets a new replica on the node to. If from is not "", the new replica
+// replaces the replica on the node from.
 func (c *Cluster) whyAdd(s *Shard, from, to string) string {
 	if from == "" {
 		return fmt.Sprintf("the shard has %s, and shall have %d", count(len(s.Voters), "replica"), c.Factor)
@@ -83,7 +85,8 @@ func (c *Cluster) whyLead(s *Shard, to string) string {
 	}
 }
 
-// blocked says what keeps shards from being as they should, and what would help.
+// blocked returns messages that say what keeps shards from their desired placement, and what would
+// help.
 func (c *Cluster) blocked() (all []string) {
 	var reasons []reason // in the order of the shards
 	shards, zones := map[reason][]string{}, c.readZones()
@@ -125,7 +128,7 @@ func (c *Cluster) whyBlocked(s *Shard) reason {
 	}
 }
 
-// count is "1 replica" or "2 replicas".
+// count formats a number with its noun, such as "1 replica" or "2 replicas".
 func count(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -133,7 +136,7 @@ func count(n int, noun string) string {
 	return fmt.Sprint(n, " ", noun)
 }
 
-// named is "node a", "nodes a and b", or "nodes a, b and c".
+// named formats a list of names, such as "node a", "nodes a and b" or "nodes a, b and c".
 func named(noun string, names []string) string {
 	last := len(names) - 1
 	if last == 0 {

@@ -7,41 +7,46 @@ import (
 	"time"
 )
 
-// cost is compared from left to right: a component counts only if all before it are equal.
+// cost is a vector that is compared lexicographically: a component matters only if all earlier
+// components are equal.
 type cost [costComponents]int64
 
 // The components of a cost, the most important first.
 const (
-	unplaced     = iota // copies without a place
-	leaving             // copies on places that shall become empty
+	unplaced     = iota // copies that are assigned to no node
+	leaving             // copies on nodes that are being drained or replaced
 	overfilling         // new copies that fill a node beyond zonesUpTo
-	awayFromHome        // copies of an item that has a home, besides one that is there
+	awayFromHome        // copies of an item with a home zone, except for the first copy in that zone
 	sameZone            // pairs of copies of an item in one zone
 	filling             // new copies that fill a node beyond evenUpTo
-	uneven              // rises with the square of the number of copies on each place, by its share
-	bytes               // that are copied
-	moves               // copies that are not where they were
-	fullness            // weight that the places had before
+	uneven              // grows with the square of the number of copies on each node, weighted by Cluster.shares
+	bytes               // bytes that have to be copied
+	moves               // copies that change their node
+	fullness            // MiB that the chosen nodes already hold, so that emptier nodes win ties
 	costComponents
 )
 
 const (
-	// smallShard: differences of so many bytes between shards are no reason to move a replica.
+	// smallShard is added to the size of every shard when nodes are compared, so that size
+	// differences among small shards do not move replicas.
 	smallShard = 64 << 20
-	// quietShard: differences of so many operations per second are no reason to hand over
-	// leadership.
+	// quietShard is added to the operations per second of every shard when nodes are compared, so
+	// that load differences among quiet shards do not move leaders.
 	quietShard = 100
 
-	// Replicas are exchanged only if the fuller of two nodes gets rid of so many percent.
+	// Replicas are exchanged only if that reduces the weight of the fuller node by at least
+	// replicaExchange percent.
 	replicaExchange = 10
-	// Leaders are exchanged if the busier of two nodes gets rid of so many percent of its load, and
-	// then as long as it gets rid of leaderExchangeEnd. After that, each load may grow or shrink by
-	// 12 % before leaders are exchanged again: 1.12 * 1.12 < (100 - 5) / (100 - 25).
+	// An exchange of leaders starts if it reduces the load of the busier node by leaderExchange
+	// percent, and continues as long as it gains leaderExchangeEnd percent. After that, every load
+	// can grow or shrink by 12 % before leaders are exchanged again, because 1.12 * 1.12 < (100 -
+	// 5) / (100 - 25).
 	leaderExchange, leaderExchangeEnd = 25, 5
 )
 
-// waits says why a shard has to stay as it is; the reason is empty if it has not. Only a leader can
-// change the replicas. While one of them is unreachable for a moment, each change would add a risk.
+// waits returns the reason why a shard must not be changed at the moment, or the zero reason if it
+// may be changed. Changing the replicas requires a leader and a majority. A shard also waits while
+// one of its nodes is temporarily unreachable, because any change during that time would add risk.
 func (c *Cluster) waits(s *Shard) reason {
 	reachable := c.reachableVoters(s)
 	unreachable := without(s.Voters, reachable)
@@ -66,12 +71,12 @@ func (c *Cluster) waits(s *Shard) reason {
 	return reason{}
 }
 
-// learnerTimeout is how long a node may be unreachable before the copies to it are given up. One
-// that receives large snapshots may well miss a call.
+// learnerTimeout is how long a node may be unreachable before the copies to it are abandoned. The
+// grace period is needed because a node that is receiving large snapshots can easily miss a call.
 const learnerTimeout = 10 * time.Second
 
-// target is where the replicas and leaders shall be: for each shard the names of nodes, and one of
-// them, "" if none can lead.
+// target computes the desired placement. For each shard it returns the nodes that should hold its
+// voters, and the node that should lead it, or "" if no node can.
 func (c *Cluster) target() (voters [][]string, leaders []string) {
 	zones, shares, room := c.zones(), c.shares(), c.room(evenUpTo)
 	capacity := make([]int64, len(c.Nodes))
@@ -101,7 +106,7 @@ func (c *Cluster) target() (voters [][]string, leaders []string) {
 	return voters, leaders
 }
 
-// zones numbers the zones from 1, and returns the number of each node's.
+// zones numbers the zones, starting at 1, and returns the zone number of each node.
 func (c *Cluster) zones() (numbers []int) {
 	var names []string
 	for _, n := range c.Nodes {
@@ -114,7 +119,8 @@ func (c *Cluster) zones() (numbers []int) {
 	return numbers
 }
 
-// replicaItems says where the replicas of each shard may be.
+// replicaItems returns one solver item for each shard. Its choices are the nodes that may hold the
+// shard's voters.
 func (c *Cluster) replicaItems() []item {
 	items := make([]item, len(c.Shards))
 	full, home := make([]int64, len(c.Nodes)), c.leaderZoneNumber()
@@ -150,8 +156,9 @@ func (c *Cluster) replicaItems() []item {
 	return items
 }
 
-// spareOnFailingDisks lists the voters on failing disks that a shard can do without: it keeps as
-// many replicas as it needs, and as many zones as these can be in.
+// spareOnFailingDisks returns the voters on failing disks that the shard can do without. After
+// their removal the shard still has the needed number of voters, and these span as many zones as
+// that number of its current voters can.
 func (c *Cluster) spareOnFailingDisks(s *Shard, needed int) (spare []string) {
 	kept := c.staying(s.Voters)
 	for _, name := range s.Voters {
@@ -163,7 +170,7 @@ func (c *Cluster) spareOnFailingDisks(s *Shard, needed int) (spare []string) {
 	return spare
 }
 
-// countZones is in how many zones the nodes are.
+// countZones returns the number of distinct zones of the nodes.
 func (c *Cluster) countZones(nodes []string) int {
 	zones := map[string]bool{}
 	for _, name := range nodes {
@@ -172,7 +179,8 @@ func (c *Cluster) countZones(nodes []string) int {
 	return len(zones)
 }
 
-// leaderItems says which nodes may lead each shard, given the places of its replicas.
+// leaderItems returns one solver item for each shard. Its choices are the nodes that may lead the
+// shard, given the node indexes of its voters in at.
 func (c *Cluster) leaderItems(at [][]int) []item {
 	items := make([]item, len(c.Shards))
 	for i := range c.Shards {
@@ -195,7 +203,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 				it.choices = append(it.choices, choice{place, price})
 			}
 		}
-		if len(it.choices) == 0 { // the leader's replica will be removed, so another must lead
+		if len(it.choices) == 0 { // no healthy candidate is left, so accept one with a failing disk or a slow link
 			it.choices = failing
 		}
 		it.choices = c.preferLeaderZone(it.choices)

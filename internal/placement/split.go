@@ -10,36 +10,38 @@ import (
 )
 
 const (
-	// ShardsPerNode is how many shards for each node still make a cluster faster. More only cost:
-	// the same callers are spread over more logs.
+	// ShardsPerNode is the number of shards per node up to which more shards make a cluster faster.
+	// Beyond that they only add overhead, because the same requests are spread over more Raft logs.
 	ShardsPerNode = 3
 
-	// By default a shard is large if it takes this share of a node, and has leastLargeBytes.
+	// By default, a shard counts as large if it takes up the fraction largeShare of a node's
+	// capacity and holds at least leastLargeBytes.
 	largeShare      = 0.25
 	leastLargeBytes = 8 << 20
-	// splitGain: after a split by load, the leaders of both halves have at most this share of the
-	// load that the shard had.
+	// splitGain decides whether a split by load is worthwhile. After the split, each node that
+	// leads one of the halves must have a total load of at most this fraction of the original
+	// shard's load.
 	splitGain = 0.75
 )
 
 // SplitLimits say which shards are large or busy enough to be split.
 type SplitLimits struct {
-	Bytes  int64         // 0: a quarter of the capacity of a node of median size, at least 8 MiB
+	Bytes  int64         // 0 means a quarter of the median node capacity, but at least 8 MiB
 	Load   int64         // operations per second
 	After  time.Duration // how long that load must last
-	Shards int           // how many the cluster can have
+	Shards int           // maximum number of shards in the cluster
 }
 
-// Split is a shard that shall be divided.
+// Split names a shard that should be split.
 type Split struct {
 	Shard  wire.Shard
-	ByLoad bool   // its load shall be halved, not its bytes
-	Reason string // for people
+	ByLoad bool   // halve the shard's load rather than its size
+	Reason string // human-readable explanation
 }
 
-// NextSplit returns the split that the cluster shall begin by itself, if there is one. A split
-// cannot be undone. So the cluster must be healthy and at rest, and other nodes must be able to
-// take a half. The cluster must list all its shards.
+// NextSplit returns the split that the cluster should start automatically, if there is one. Because
+// a split cannot be undone, NextSplit requires that the cluster is healthy, that nothing has to
+// move, and that another node can take over one half. The caller must list all shards in c.
 func NextSplit(c Cluster, limits SplitLimits) (Split, bool) {
 	c = c.normal()
 	usable := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return !n.usable() })
@@ -67,7 +69,8 @@ func (c *Cluster) isAtRest() bool {
 	return len(plan.Steps) == 0 && len(plan.Blocked) == 0
 }
 
-// splitBySize finds the largest shard that is large, and whose half fits on a node without it.
+// splitBySize finds the largest shard that has reached the size limit and whose half would fit on a
+// node that has no voter of the shard yet.
 func (c *Cluster) splitBySize(usable []Node, limits SplitLimits) (Split, bool) {
 	slices.SortFunc(usable, func(a, b Node) int { return cmp.Compare(a.Capacity, b.Capacity) })
 	large := cmp.Or(limits.Bytes, max(int64(largeShare*float64(usable[len(usable)/2].Capacity)), leastLargeBytes))
@@ -86,8 +89,9 @@ func (c *Cluster) splitBySize(usable []Node, limits SplitLimits) (Split, bool) {
 	return Split{}, false
 }
 
-// splitByLoad looks only at the busiest shard that has been busy for long, because each look costs
-// a plan. A node that is too busy for its half is too busy for the others.
+// splitByLoad considers only the busiest of the shards that have been busy for long enough, because
+// checking a candidate requires computing a whole plan. A node that is too busy to take half of
+// that shard is also too busy for half of a less busy shard.
 func (c *Cluster) splitByLoad(usable []Node, limits SplitLimits) (Split, bool) {
 	shards := c.descending(func(s Shard) int64 { return s.Load })
 	at := slices.IndexFunc(shards, func(s Shard) bool { return s.Load >= limits.Load && s.BusyFor >= limits.After && !s.NotByLoad })
@@ -111,7 +115,8 @@ func (c *Cluster) splitByLoad(usable []Node, limits SplitLimits) (Split, bool) {
 	return Split{Shard: s.Number, ByLoad: true, Reason: reason}, true
 }
 
-// withSplit is the cluster after a shard was halved. The new shard is the last one.
+// withSplit returns the cluster as it would be after splitting the shard in half. The new shard is
+// the last element of Shards.
 func (c *Cluster) withSplit(shard wire.Shard) Cluster {
 	after := c.normal()
 	old := after.shard(shard)
@@ -126,7 +131,7 @@ func (c *Cluster) descending(by func(Shard) int64) []Shard {
 	return slices.SortedStableFunc(slices.Values(c.Shards), func(a, b Shard) int { return cmp.Compare(by(b), by(a)) })
 }
 
-// sizeText is a number of bytes for people.
+// sizeText formats a number of bytes for display, such as "1.5MiB".
 func sizeText(bytes int64) string {
 	value, unit := float64(bytes)/1024, 0
 	for ; value >= 1024 && unit < 3; unit++ {

@@ -37,9 +37,9 @@ type measured struct {
 	Error   string          `json:"error,omitempty"`
 }
 
-// Run measures everything that was asked for, and prints the table. A bar that is missed is no
-// error, because a busy host misses any. A wrong reply is one, and so is an operation that fails
-// during a rolling restart or upgrade.
+// Run takes the selected measurements and prints the table. A figure that misses its target (its
+// "bar") is not an error, because a busy host can miss any target. A wrong reply is an error, and
+// so is an operation that fails during a rolling restart or upgrade.
 func (c *growCmd) Run(p *program) error {
 	if err := c.check(); err != nil {
 		return cli.UsageError{Err: err}
@@ -100,7 +100,7 @@ func measurementNames() (names []string) {
 	return names
 }
 
-// writeTable writes the rows for people.
+// writeTable writes the rows as a human-readable table.
 func writeTable(w io.Writer, rows []measured) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "CHANGE\tMEASURED\tBAR\tRESULT\t")
@@ -119,7 +119,8 @@ func writeTable(w io.Writer, rows []measured) error {
 	return t.Flush()
 }
 
-// exitOfRows returns the error for the exit code.
+// exitOfRows returns the error that sets the exit code: a violation if a correctness figure missed
+// its target, undecided if a measurement failed, and otherwise nil.
 func exitOfRows(rows []measured) error {
 	for _, row := range rows {
 		for _, f := range row.Figures {

@@ -19,7 +19,7 @@ import (
 const (
 	exitLinearizable = 0
 	exitViolation    = 1
-	exitUsage        = cli.ExitUsage // 2, also: not possible here
+	exitUsage        = cli.ExitUsage // 2; also used if this host cannot run the trial
 	exitUndecided    = 3
 )
 
@@ -61,14 +61,15 @@ func Main() {
 	os.Exit(run(untilSignal(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// exitAfterSignal is when the program exits even if a command has not returned. That leaves nothing
-// behind: on Linux nodes die with this process, and other processes then remove namespaces, mounts
-// and containers.
+// exitAfterSignal is how long after a signal the program exits, even if the command has not
+// returned. Such an exit leaves nothing behind: on Linux the nodes die with this process, and
+// helper processes then remove namespaces, mounts and containers.
 const exitAfterSignal = 9500 * time.Millisecond
 
 // untilSignal returns a context that ends with SIGINT, SIGTERM or SIGHUP.
 func untilSignal() context.Context {
-	// Ctrl-C also ends a reader of the output, such as tee. The history must still be saved.
+	// Ctrl-C also ends a program that reads our output, such as tee. Catch the resulting SIGPIPE,
+	// because the history must still be saved.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx := cli.UntilInterrupted()
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it

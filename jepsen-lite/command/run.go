@@ -41,10 +41,11 @@ type runCmd struct {
 
 const (
 	shards = 3
-	nodes  = 3 // at least: one for each replica of a shard
+	nodes  = 3 // the minimum: one node for each replica of a shard
 
-	// About half of the operations are writes and a quarter are linearizable reads; see leastWrites
-	// in package trial.
+	// leastRate is the lowest --rate at which a run makes enough writes and reads for a verdict
+	// (see leastWrites in package trial). About half of the operations are writes, and a quarter
+	// are linearizable reads.
 	leastRate = 15
 )
 
@@ -80,8 +81,9 @@ func (c *runCmd) Run(p *program) error {
 	return p.end(config, r, err)
 }
 
-// end prints the result and returns the error for the exit code. The verdict decides, but a good
-// verdict becomes an error if a file could not be written.
+// end prints the result and returns the error that sets the exit code. The exit code follows the
+// verdict, except that a linearizable run exits as undecided if one of its files could not be
+// written.
 func (p *program) end(c trial.Config, r *trial.Result, unwritten error) error {
 	if unwritten != nil {
 		p.say("jepsen-lite: the directory is not whole: %v", unwritten)
@@ -126,7 +128,7 @@ func (c *runCmd) fillDefaults() {
 	}
 }
 
-// plan checks everything that can be checked before the start, and draws the schedule.
+// plan checks everything that can be checked before the start, and generates the schedule.
 func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 	if err := c.checkFlags(); err != nil {
 		return config, err
@@ -162,8 +164,9 @@ func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 	return config, engine()
 }
 
-// namedWithoutTime returns the first nemesis that the user named but for which the schedule had no
-// time. Members of a family may be left out; they are only reported.
+// namedWithoutTime returns the first nemesis that the user asked for by name but that did not fit
+// into the schedule, or "". Nemeses that were selected through their family may be left out; that
+// is only reported.
 func (c *runCmd) namedWithoutTime(noTime []string) string {
 	for _, name := range strings.Split(c.Nemesis, ",") {
 		if slices.Contains(noTime, name) {
@@ -173,9 +176,9 @@ func (c *runCmd) namedWithoutTime(noTime []string) string {
 	return ""
 }
 
-// newPlace returns the environment of the run. Slow checks run at most once, and only if they are
-// needed: whether network rules can be written for containers, and whether there is a container
-// engine.
+// newPlace returns the environment of the run, and a function that checks for a container engine.
+// This check and the check whether network rules can be written for containers are slow, so each
+// runs at most once and only when it is needed.
 func (c *runCmd) newPlace(p *program, checkout string) (place nemesis.Environment, engine func() error) {
 	place = nemesis.Environment{Containers: c.Target == trial.Compose, ThroughProxy: c.Through == trial.ThroughHAProxy, Nodes: c.Nodes}
 	engine = sync.OnceValue(func() error {

@@ -18,7 +18,7 @@ type sumCmd struct {
 // sum is the last line of standard output.
 type sum struct {
 	Runs     int                    `json:"runs"`
-	Verdict  trial.Verdict          `json:"verdict"` // the worst
+	Verdict  trial.Verdict          `json:"verdict"` // the worst verdict of all runs
 	Verdicts map[trial.Verdict]int  `json:"verdicts"`
 	Seconds  float64                `json:"seconds"`
 	Writes   int                    `json:"writes_acknowledged"`
@@ -82,7 +82,8 @@ func (s *sum) add(f trial.Full) {
 		before := s.Nemeses[name]
 		s.Nemeses[name] = trial.Fired{Fired: before.Fired + n.Fired, Proved: before.Proved + n.Proved}
 	}
-	// Violations are the worst, then runs that prove nothing, then good runs.
+	// Keep the worst verdict. A violation is worse than undecided, which is worse than
+	// linearizable.
 	if s.Verdict == trial.Linearizable || f.Verdict == trial.Violation {
 		s.Verdict = f.Verdict
 	}

@@ -2,9 +2,9 @@ package transactions
 
 import "strings"
 
-// Anomaly is the name of a kind of violation. Most names are those of Adya and Elle. A name that
-// ends in -realtime needs the real-time order for its proof: without it, the history would be
-// serializable.
+// Anomaly is the name of a kind of violation. Most names are those of Adya and Elle. The suffix
+// -realtime marks an anomaly whose proof depends on the real-time order. Such an anomaly violates
+// strict serializability, but not plain serializability.
 type Anomaly string
 
 const (

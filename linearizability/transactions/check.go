@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// nobody is the writer of the state in which a key begins, and of a version whose writer is not
-// known.
+// nobody stands for the writer of a key's initial version, and for a writer that is not known.
 const nobody int32 = -1
 
-// checker holds one check. Transactions and keys are numbered.
+// checker holds the state of one check. It refers to transactions and keys by their indexes.
 type checker struct {
 	model    Model
 	history  []Transaction
@@ -17,13 +16,14 @@ type checker struct {
 	accesses [][]access // transaction -> operation -> its key
 	reads    [][]state  // transaction -> versions that it read
 	wrote    [][]state  // transaction -> versions that it made
-	seen     []bool     // transactions of unknown outcome that took effect, because somebody saw it
-	ends     []int64    // the latest time at which a transaction took effect, nanoseconds
+	seen     []bool     // for each transaction with an unknown outcome, whether a read proves that it took effect
+	ends     []int64    // for each transaction, the latest time at which it can have taken effect, in nanoseconds
 	found    findings
 	reasons  reasons
 }
 
-// Check judges a history. Its time grows about linearly with the number of operations.
+// Check reports whether a history is strictly serializable. Its running time grows about linearly
+// with the number of operations.
 func Check(h History) Report {
 	began := time.Now()
 	c := newChecker(h)
@@ -43,8 +43,8 @@ func newChecker(h History) *checker {
 	return &checker{model: h.Model, history: h.Transactions, seen: make([]bool, n), reads: make([][]state, n), wrote: make([][]state, n)}
 }
 
-// graph finds out which versions were read and in which order they were made, and from that the
-// dependencies between transactions.
+// graph determines which versions were read and in which order they were written, and derives the
+// dependencies between transactions from that.
 func (c *checker) graph() *graph {
 	c.index()
 	switch c.model {
@@ -110,13 +110,14 @@ func (c *checker) usable() error {
 	return nil
 }
 
-// applied reports whether a transaction took effect, as far as anybody saw.
+// applied reports whether a transaction is known to have taken effect, from its reply or because
+// its writes were read.
 func (c *checker) applied(t int32) bool {
 	return c.history[t].Outcome == Applied || c.seen[t]
 }
 
-// setEnds computes ends. A transaction of unknown outcome took effect before each transaction that
-// read its writes ended.
+// setEnds computes c.ends. A transaction with an unknown outcome must have taken effect before any
+// transaction that read its writes returned.
 func (c *checker) setEnds() {
 	c.ends = make([]int64, len(c.history))
 	for t := range c.history {

@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// searchCycles reports the smallest circles. It looks for the most basic ones first: those of
-// writes alone, then with reads, and at last with real time. It reports whether there is none.
-// limit is for the steps of each kind of search.
+// searchCycles records the shortest cycles of the graph as findings, and returns true if the graph
+// has no cycle. It looks for the most basic cycles first: those with only write-write dependencies,
+// then those that involve reads, and finally those that involve real time. limit is the maximum
+// number of steps for each of these searches.
 func (c *checker) searchCycles(g *graph, limit int) bool {
 	s := &cycleSearch{c: c, g: g, limit: limit, reported: make([]bool, g.transactions), group: make([]int32, g.transactions), from: make([]int32, g.transactions), visit: make([]int32, g.transactions)}
 	none := true
@@ -22,28 +23,30 @@ func (c *checker) searchCycles(g *graph, limit int) bool {
 }
 
 const (
-	// maxSearchSteps limits the search for the smallest circles of one kind. A search that reaches
-	// it takes about a second.
+	// maxSearchSteps limits the search for the shortest cycles of one kind. A search that reaches
+	// the limit takes about a second.
 	maxSearchSteps = 50_000_000
-	// maxRepeatedLength limits circles in a group that has been reported already.
+	// maxRepeatedLength is the maximum length of further cycles that are searched for in a group in
+	// which a cycle has already been reported.
 	maxRepeatedLength = 2
 )
 
-// cycleSearch looks for circles within one group of transactions that can reach each other.
+// cycleSearch looks for cycles within a group, which is a strongly connected component of the
+// graph.
 type cycleSearch struct {
 	c        *checker
 	g        *graph
-	reported []bool  // transactions in a circle that was reported: the next one has none of them
-	group    []int32 // transaction -> the group that it was in last
+	reported []bool  // transactions in a reported cycle; further cycles must not include them
+	group    []int32 // transaction -> number of the last group that contained it
 	groups   int32
-	visit    []int32 // transaction -> the search that found it last
+	visit    []int32 // transaction -> number of the last search that visited it
 	visits   int32
 	from     []int32 // transaction -> edge by which it was found
 	steps    int
 	limit    int
 }
 
-// search reports the smallest circles of a group that have no transaction in common.
+// search reports the shortest cycles of a group. The reported cycles have no transaction in common.
 func (s *cycleSearch) search(group []int32, most Dependency) {
 	slices.Sort(group)
 	s.groups++
@@ -75,10 +78,11 @@ func (s *cycleSearch) search(group []int32, most Dependency) {
 	}
 }
 
-// circle finds a way from a transaction back to itself, with at most so many dependencies. With
-// real time it can also end at a transaction that had ended before the first one began. More than
-// one step of real time is never needed: of two such steps, one of the earlier transactions always
-// ended before the later transaction of the other step began, which makes a smaller circle.
+// circle searches breadth-first for a cycle through start with at most length dependencies, and
+// returns nil if there is none. If real time is allowed, the path may also end at a transaction
+// that had ended before start began, and a real-time edge closes the cycle. One real-time edge is
+// always enough: given two such edges, the source of one of them ended before the target of the
+// other began, which yields a shorter cycle.
 func (s *cycleSearch) circle(start int32, length int, most Dependency) []edge {
 	s.visits++
 	level := []int32{start}
@@ -125,7 +129,8 @@ func (s *cycleSearch) report(circle []edge) {
 	s.c.found.addCircle(s.c, s.c.classify(circle), circle)
 }
 
-// reportUnexplained reports a group in which the search took too long.
+// reportUnexplained reports a group that contains a cycle, although the search reached its limit
+// before it found one.
 func (s *cycleSearch) reportUnexplained(group []int32, most Dependency) {
 	a := UnexplainedCycle
 	if most == RealTime {
@@ -139,7 +144,7 @@ func (s *cycleSearch) reportUnexplained(group []int32, most Dependency) {
 	})
 }
 
-// classify names a circle by the kinds of its steps.
+// classify returns the anomaly that a cycle represents, based on the kinds of its edges.
 func (c *checker) classify(circle []edge) Anomaly {
 	var reads, antis int
 	var adjacent, realTime bool

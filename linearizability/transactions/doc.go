@@ -1,12 +1,13 @@
-// Package transactions checks whether a recorded history of transactions is strictly serializable:
-// whether there is one order of all transactions that explains what each of them read, and in which
-// a transaction that ended before another one began comes first. The store can be any; the package
-// does not depend on kvorum.
+// Package transactions checks whether a recorded history of transactions is strictly serializable.
+// That is the case if some serial order of all transactions explains what each of them read, and
+// respects real time: a transaction that ended before another one began comes first. The package
+// works for any store, and does not depend on kvorum.
 //
-// Check builds the graph of dependencies (Adya, Weak Consistency, 1999): who read whose write, who
-// replaced it, and who ended before whom. Each circle in it is a violation. How the versions of a
-// key are ordered is known from revisions, or inferred from what was read, as in Elle (Kingsbury
-// and Alvaro, 2020). The time grows about linearly with the history.
+// Check builds the dependency graph of the transactions (Adya, Weak Consistency, 1999). Its edges
+// say which transaction read or overwrote another one's write, and which one ended before another
+// one began. Each cycle in the graph is a violation. The order of a key's versions is known from
+// revisions, or is inferred from the reads, as in Elle (Kingsbury and Alvaro, 2020). The running
+// time grows about linearly with the size of the history.
 //
 // To read and write files:
 //
@@ -14,6 +15,7 @@
 //   - ReadEDN and ReadJepsenJSON: histories of Jepsen with :f :txn
 //   - WriteReport: a report as an HTML page and text
 //
-// The steps of a check, in order: index, versions (one file for each model), graph, cycle,
-// complete.
+// A check has these steps: it indexes the keys and writes (index.go), orders the versions of each
+// key (one file for each model), builds the graph (graph.go), searches for cycles (cycle.go), and,
+// if there is none, constructs a serial order (order.go).
 package transactions

@@ -69,7 +69,7 @@ func (e evidence) text() string {
 func (c *checker) made(k *key, v int32) string {
 	o := c.operation(k.versions[v].writer, k.versions[v].at)
 	if o.Revision == 0 {
-		for i := range k.writes { // a reader may have told the revision
+		for i := range k.writes { // the revision may be known from a read of this version
 			if w := &k.writes[i]; w.version == v && w.revision != 0 {
 				known := *o
 				known.Revision = w.revision

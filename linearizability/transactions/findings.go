@@ -15,7 +15,8 @@ type findings struct {
 // names gives the names of transactions in the texts of one finding.
 type names func(t int32) string
 
-// count counts a finding. It reports whether there is space for it.
+// count counts a finding, and reports whether it should also be stored, given the limit
+// MaxFindings.
 func (f *findings) count(a Anomaly) bool {
 	if f.counts == nil {
 		f.counts = map[Anomaly]int{}
@@ -24,7 +25,7 @@ func (f *findings) count(a Anomaly) bool {
 	return f.counts[a] <= MaxFindings
 }
 
-// add adds a finding without a circle.
+// add adds a finding that is not a cycle.
 func (f *findings) add(c *checker, a Anomaly, involved []int32, text func(names) string) {
 	if f.count(a) {
 		order, name := c.nameAll(involved)
@@ -77,7 +78,8 @@ func (f *findings) sorted() []Finding {
 // maxReasons limits the reasons in a report.
 const maxReasons = 10
 
-// reasons collects why nobody can say that the history is strictly serializable.
+// reasons collects the reasons why the check cannot confirm that the history is strictly
+// serializable.
 type reasons struct {
 	all  []string
 	more int

@@ -10,22 +10,23 @@ type edge struct {
 	from, to       int32
 	kind           Dependency
 	why            evidence
-	needs          Dependency // the last kind of dependency that the proof of the edge needs
+	needs          Dependency // the highest kind of dependency on which the proof of this edge relies
 	key            int32
-	earlier, later int32 // versions; of a WriteRead edge earlier is the one that was read
+	earlier, later int32 // versions of key; in a WriteRead edge, earlier is the version that was read
 }
 
-// graph has the dependencies between transactions. Edges of real time would be too many: instead
-// there is a row of moments, one for each end of a transaction. From a transaction an edge leads to
-// the moment of its end, from each moment to the next, and from the last moment before the call of
-// a transaction to that one. Moments are numbered after the transactions.
+// graph holds the dependencies between transactions. Direct real-time edges would be too many, so
+// real time is represented by a chain of extra nodes called moments, one for the end of each
+// transaction. An edge leads from each transaction to the moment of its end, from each moment to
+// the next, and to each transaction from the last moment before its call. The node numbers of the
+// moments follow those of the transactions.
 type graph struct {
 	transactions int32
-	edges        []edge  // by from, then by needs
-	begin        []int32 // transaction -> its first edge; one more at the end
+	edges        []edge  // sorted by from, then by needs
+	begin        []int32 // transaction -> index of its first edge; an extra last element marks the end
 	moment       []int32 // transaction -> moment of its end, -1 if it did not take effect
 	called       []int32 // transactions in order of their calls
-	calledAt     []int32 // moment -> the first in called that follows it; one more at the end
+	calledAt     []int32 // moment -> index in called of the first transaction called after it; an extra last element marks the end
 }
 
 // dependencies makes the graph from what was read and from the order of versions.
@@ -35,7 +36,7 @@ func (c *checker) dependencies() *graph {
 		edges = c.keyEdges(edges, k)
 	}
 	g := &graph{transactions: int32(len(c.history)), begin: make([]int32, len(c.history)+1)}
-	for _, e := range edges { // sort by counting
+	for _, e := range edges { // counting sort by from
 		g.begin[e.from+1]++
 	}
 	for t := range c.history {
@@ -56,7 +57,7 @@ func (c *checker) dependencies() *graph {
 
 func (g *graph) edgesOf(t int32) []edge { return g.edges[g.begin[t]:g.begin[t+1]] }
 
-// needs gives the last kind of dependency that an edge needs for its proof.
+// needs returns the highest kind of dependency on which the proof of an edge relies.
 func needs(kind Dependency, why evidence) Dependency {
 	switch why {
 	case byTime:
@@ -67,9 +68,10 @@ func needs(kind Dependency, why evidence) Dependency {
 	return kind
 }
 
-// maxFollowers limits from how many versions that can be the next one the readers of a version get
-// an edge. A store that loses most writes would have millions. What is left out can hide a circle,
-// but findOrder still refuses a wrong order.
+// maxFollowers limits the number of possible successors of a version to which the version's readers
+// get a ReadWrite edge. Without a limit, the history of a store that loses most writes would have
+// millions of such edges. An omitted edge can hide a cycle, but findOrder still never accepts a
+// wrong order.
 const maxFollowers = 100
 
 func (c *checker) keyEdges(edges []edge, k *key) []edge {
@@ -122,8 +124,8 @@ func (c *checker) moments(g *graph) {
 	g.calledAt[len(ended)] = int32(len(g.called))
 }
 
-// successor gives the i-th node after a node, -1 if there is none. Only dependencies up to a kind
-// count.
+// successor returns the i-th successor of a node, or -1 if there is none. It follows only edges
+// that need no higher kind of dependency than most.
 func (g *graph) successor(node, i int32, most Dependency) int32 {
 	if node >= g.transactions {
 		return g.afterMoment(node-g.transactions, i)
@@ -138,7 +140,8 @@ func (g *graph) successor(node, i int32, most Dependency) int32 {
 	return -1
 }
 
-// afterMoment gives the next moment, and the transactions that were called before that one.
+// afterMoment returns the i-th successor of a moment, or -1 if there is none. The successors are
+// the next moment, and the transactions that were called between the two moments.
 func (g *graph) afterMoment(moment, i int32) int32 {
 	if int(moment) < len(g.called)-1 {
 		if i == 0 {
@@ -152,14 +155,14 @@ func (g *graph) afterMoment(moment, i int32) int32 {
 	return -1
 }
 
-// components finds the groups of transactions that can reach each other, those of one transaction
-// left out (Tarjan, Depth-first search and linear graph algorithms, 1972).
+// components returns the strongly connected components that have more than one transaction (Tarjan,
+// Depth-first search and linear graph algorithms, 1972).
 func (g *graph) components(most Dependency) (groups [][]int32) {
 	type frame struct{ node, next int32 }
 	nodes := int(g.transactions) + len(g.called)
 	found := make([]int32, nodes) // order in which nodes were found, from 1 on
-	least := make([]int32, nodes) // the first node that can be reached
-	open := make([]bool, nodes)   // is it in stack
+	least := make([]int32, nodes) // Tarjan's lowlink: the lowest value of found that the node is known to reach
+	open := make([]bool, nodes)   // whether the node is on stack
 	var stack []int32
 	var path []frame
 	count := int32(0)

@@ -32,8 +32,9 @@ func exampleHeader(m Model) string {
 // RecognizeBytes is how much of a file Recognize needs, unless the file is shorter.
 const RecognizeBytes = 64 << 10
 
-// Recognize reports whether a file that begins like this is a history of transactions: one that a
-// Writer wrote, or one of Jepsen with :f :txn or a :value like [[:r 5 nil]], in EDN or JSON.
+// Recognize reports whether a file with this beginning is a history of transactions. It recognizes
+// the output of a Writer, and Jepsen histories in EDN or JSON that have :f :txn or a :value like
+// [[:r 5 nil]].
 func Recognize(beginning []byte) bool {
 	if format.IsJepsenJSON(beginning) {
 		return jepsenJSONTransaction.Match(beginning)
@@ -113,9 +114,9 @@ func (r *Reader) Next() (t Transaction, err error) {
 	return t, nil
 }
 
-// ReadHistory reads a whole history. Errors name the line. One bad line makes the whole history
-// unusable: without a write a correct store could look wrong, and without a read a wrong one
-// correct.
+// ReadHistory reads a whole history. Errors include the line number. One bad line makes the whole
+// history unusable, because a missing write could make a correct store look wrong, and a missing
+// read could make a faulty store look correct.
 func ReadHistory(r io.Reader) (h History, err error) {
 	in := NewReader(r)
 	if h.Model, err = in.Model(); err != nil {

@@ -59,7 +59,8 @@ func encode(t Transaction, m Model) transactionJSON {
 	return j
 }
 
-// hasValue reports whether the value is written also if it is empty.
+// hasValue reports whether the operation has a value, which must then be encoded even if it is
+// empty.
 func (o *Operation) hasValue(m Model) bool {
 	if o.Kind == Read {
 		return m != Lists && !o.Absent
@@ -90,7 +91,7 @@ func decode(text []byte) (t Transaction, err error) {
 	return t, nil
 }
 
-// operation reads one operation. A read without a value and a list found the key absent.
+// operation decodes one operation. A read that has neither a value nor a list found the key absent.
 func (e *operationJSON) operation() (Operation, error) {
 	if e.Key == nil && e.KeyBase64 == nil {
 		return Operation{}, errors.New("key is missing")

@@ -8,12 +8,13 @@ type key struct {
 	number  int32
 	writes  []write
 	byValue map[string]candidates
-	// versions are numbered. The first one is the state in which the key begins: absent, or an
-	// empty list.
+	// versions holds the versions of the key, which are referred to by index. Version 0 is the
+	// initial state: absent, or an empty list.
 	versions []version
-	// chain has versions in their order, the initial one first. For the versions in loose it is not
-	// known. loose has rows of versions without another one between them. A row comes
-	// after the whole chain, or, if scattered is set, also between two versions of the chain.
+	// chain lists the versions whose order is known, beginning with the initial version. loose
+	// holds the versions whose position is not known. They are grouped into rows; a row is a
+	// sequence of versions that directly follow each other. A row comes after the whole chain or,
+	// if scattered is set, possibly between two versions of the chain.
 	chain     []int32
 	loose     [][]int32
 	scattered bool
@@ -21,21 +22,21 @@ type key struct {
 
 	revisions map[uint64]int32 // revision -> write; only in the model Revisions
 	absent    []int32          // readers that found the key absent
-	unsure    []int32          // those of which nobody knows which deletion they saw
+	unsure    []int32          // the readers in absent for which it is not known which deletion they saw
 }
 
 // write is one operation that writes.
 type write struct {
-	by       int32  // transaction
-	at       int32  // operation
-	revision uint64 // 0 if nobody knows it
-	version  int32  // that it made; 0: none
-	replaced bool   // by a later write of the same transaction
+	by       int32  // index of the transaction
+	at       int32  // index of the operation in the transaction
+	revision uint64 // 0 if not known
+	version  int32  // the version that the write created; 0 if none
+	replaced bool   // a later write of the same transaction replaced it
 }
 
 // candidates are the writes of one value to one key.
 type candidates struct {
-	first    int32 // write
+	first    int32 // index of the first write
 	unknown  int32 // the last write of unknown outcome; -1: none
 	count    int32
 	unknowns int32
@@ -58,19 +59,19 @@ type pair struct {
 type evidence uint8
 
 const (
-	byNumber    evidence = iota // their revisions, or their places in a list
+	byNumber    evidence = iota // from their revisions, or their positions in a list
 	byOverwrite                 // a transaction read the earlier one and wrote the later one
-	byBeginning                 // the earlier one is the state in which the key begins
-	byNeighbors                 // nothing comes between the first state and the earlier one
-	byTime                      // somebody was done with the earlier one before somebody else saw the later one
-	byAtomicity                 // somebody read the later one, and other writes of the earlier one's writer
+	byBeginning                 // the earlier one is the initial version
+	byNeighbors                 // the earlier one ends the chain, whose versions directly follow the initial version
+	byTime                      // a transaction that read or wrote the earlier one ended before one that read or wrote the later one began
+	byAtomicity                 // a transaction read the later one, and also saw other writes of the earlier one's writer
 )
 
 // state is one version of one key.
 type state struct{ key, version int32 }
 
-// access is the key of an operation, and the operation before it on the same key in the same
-// transaction, -1 if there is none.
+// access holds the key of an operation, and the index of the transaction's previous operation on
+// that key, or -1 if there is none.
 type access struct{ key, before int32 }
 
 func (c *checker) operation(t, at int32) *Operation { return &c.history[t].Operations[at] }
@@ -79,8 +80,9 @@ func (c *checker) write(k *key, w int32) *Operation {
 	return c.operation(k.writes[w].by, k.writes[w].at)
 }
 
-// index numbers the keys and collects their writes. The last write of a key in a transaction makes
-// a version; in the model Lists each one does, because the list shows them all.
+// index numbers the keys and collects their writes. Only a transaction's last write to a key
+// creates a version. In the model Lists every write does, because a list shows all appended
+// elements.
 func (c *checker) index() {
 	numbers := map[string]int32{}
 	c.accesses = make([][]access, len(c.history))
@@ -143,7 +145,8 @@ func (k *key) addWrite(outcome Outcome, o *Operation, t, at int32) {
 	k.byValue[o.Value] = same
 }
 
-// readWrite notes that a transaction read what a write of a key wrote.
+// readWrite records that operation at of transaction t read the value of the write w. It reports an
+// anomaly if that value should not have been visible.
 func (c *checker) readWrite(k *key, w, t, at int32) {
 	from, read := &k.writes[w], c.operation(t, at)
 	writer := from.by
@@ -180,8 +183,9 @@ func (c *checker) reportUnwritten(k *key, t, at int32) {
 	})
 }
 
-// eachRead calls yield for the first read of each key in each transaction that was applied, unless
-// the transaction wrote the key before. Later reads must agree with what the transaction knows.
+// eachRead calls yield for the first read of each key in each applied transaction, unless the
+// transaction wrote the key before. It checks all other reads against the transaction's previous
+// operation on the key.
 func (c *checker) eachRead(yield func(k *key, t, at int32)) {
 	for i := range c.history {
 		t := int32(i)

@@ -8,10 +8,10 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// ReadEDN reads a history of transactions as Jepsen writes it, for lists or registers: maps like
-// {:process 0, :type :ok, :f :txn, :value [[:append 5 1] [:r 5 [1 2]]]}. The order of the maps is
-// the order of the events; :time, in nanoseconds, is kept where it agrees with it. Operations of
-// :nemesis are left out. Errors name the line.
+// ReadEDN reads a history of transactions on lists or registers as Jepsen writes it: maps like
+// {:process 0, :type :ok, :f :txn, :value [[:append 5 1] [:r 5 [1 2]]]}. The order of the maps
+// determines the order of the events; :time, in nanoseconds, is used only where it agrees with that
+// order. Operations of :nemesis are ignored. Errors include the line number.
 func ReadEDN(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsen) }
 
 // ReadJepsenJSON is ReadEDN for the same history in JSON: objects like {"process":0,"type":"ok",
@@ -75,8 +75,9 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 	return nil
 }
 
-// isTransaction also accepts :f :read and :write with a list of operations, because Jepsen's test
-// for long forks names its transactions so.
+// isTransaction reports whether the event belongs to a transaction. Besides :f :txn, it accepts :f
+// :read and :f :write with a list of operations, because Jepsen's long fork test labels its
+// transactions that way.
 func isTransaction(e format.JepsenEvent) bool {
 	switch e.Members.Get(":f") {
 	case nil, format.EDNAtom(":txn"):
@@ -88,7 +89,8 @@ func isTransaction(e format.JepsenEvent) bool {
 	return false
 }
 
-// result replaces what a transaction asked for by what it did. Both must have the same writes.
+// result replaces the operations of the invocation by those of the completion, which include the
+// values that were read. Both must have the same writes.
 func (j *jepsen) result(t *Transaction, value any) error {
 	done, err := j.operations(value)
 	if err != nil {
@@ -106,7 +108,8 @@ func (j *jepsen) result(t *Transaction, value any) error {
 	return nil
 }
 
-// Read as :r and :w, a correct history of this kind could look like a violation.
+// errMultiRegister refuses the multi-register histories of Knossos. If their operations were
+// treated as :r and :w, a correct history could look like a violation.
 var errMultiRegister = errors.New(":read and :write inside a transaction (multi-register of Knossos) can't be checked: " +
 	"such histories leave out the initial values and repeat values; use :r and :w if keys start absent and no value is written twice")
 
@@ -159,7 +162,8 @@ func stepName(v any) format.EDNAtom {
 	return name
 }
 
-// setRead sets what was read, before it is known whether the keys are lists or registers.
+// setRead stores the result of a read both as a value and, if possible, as a list, because the
+// model may not be known yet.
 func (o *Operation) setRead(value any) {
 	list, isList := value.(format.EDNList)
 	if o.Absent = value == nil; o.Absent {
@@ -186,7 +190,7 @@ func (j *jepsen) guessModel() Model {
 	return Registers
 }
 
-// adapt removes from a read what its model does not have.
+// adapt clears the fields of a read that the model does not use.
 func (o *Operation) adapt(m Model) {
 	switch {
 	case o.Kind != Read:

@@ -11,8 +11,8 @@ type listRead struct {
 	own    int // elements at the end that the transaction appended itself, before it read
 }
 
-// lists finds out what was read in the model Lists. The longest list of a key has the order of its
-// versions: one for each element.
+// lists determines which versions were read in the model Lists. Each element of a list corresponds
+// to one version, so the longest list that was read from a key gives the order of its versions.
 func (c *checker) lists() {
 	reads := make([][]listRead, len(c.keys))
 	for i := range c.history {
@@ -92,7 +92,8 @@ func (c *checker) readLists(k *key, reads []listRead) {
 	}
 }
 
-// writesOfList finds the write of each element, -1 if it is not known. It makes the chain.
+// writesOfList returns the write that appended each element, or -1 where the write is not known. It
+// also builds k.chain.
 func (c *checker) writesOfList(k *key, order []string, reader listRead) []int32 {
 	writes := make([]int32, len(order))
 	done := make(map[string]bool, len(order))
@@ -119,7 +120,8 @@ func (c *checker) writesOfList(k *key, order []string, reader listRead) []int32 
 	return writes
 }
 
-// checkOwnOrder reports a transaction whose appends are in the list in another order.
+// checkOwnOrder reports a transaction whose elements appear in the list in a different order than
+// it appended them.
 func (c *checker) checkOwnOrder(k *key, writes []int32, reader listRead) {
 	latest := map[int32]int32{} // transaction -> its last write so far
 	for _, w := range writes {
@@ -136,13 +138,13 @@ func (c *checker) checkOwnOrder(k *key, writes []int32, reader listRead) {
 	}
 }
 
-// appended notes that an element was seen, and adds its version to the chain. It reports false if
-// the element must not be there.
+// appended records that the element of the write w was read, and adds its version to the chain. It
+// returns false if the element must not be in the list, because its transaction was not applied.
 func (c *checker) appended(k *key, w int32, reader listRead) bool {
 	from := &k.writes[w]
 	switch c.history[from.by].Outcome {
 	case NotApplied:
-		c.readWrite(k, w, reader.by, reader.at) // reports it
+		c.readWrite(k, w, reader.by, reader.at) // this reports the aborted read
 		return false
 	case Unknown:
 		c.seen[from.by] = true
@@ -151,7 +153,8 @@ func (c *checker) appended(k *key, w int32, reader listRead) bool {
 	return true
 }
 
-// orderLists adds the versions that are in no list: they come after all others.
+// orderLists orders the versions of a key in the model Lists. Versions that no read has seen come
+// after all versions that were seen.
 func (c *checker) orderLists(k *key) {
 	inChain := make([]bool, len(k.versions))
 	for _, v := range k.chain {

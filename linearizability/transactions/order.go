@@ -6,12 +6,13 @@ import (
 	"sort"
 )
 
-// findOrder looks for an order of all transactions that explains what each of them read. It is
-// called after no circle was found. That order is the proof that the history is strictly
+// findOrder looks for a serial order of all transactions that explains what each of them read. It
+// is called only if the graph has no cycle. Such an order proves that the history is strictly
 // serializable.
 //
-// Where the order of all versions is known, each order that respects the graph will do, and nothing
-// has to be tried. Otherwise the search can take a wrong turn and must go back, which is limited.
+// If the order of all versions is known, any order that respects the graph works, and no search is
+// needed. Otherwise the search may make a wrong choice and have to backtrack, which it does only a
+// limited number of times.
 func (c *checker) findOrder(g *graph) {
 	s := newSchedule(c, g)
 	if !s.run() {
@@ -19,40 +20,44 @@ func (c *checker) findOrder(g *graph) {
 	}
 }
 
-// schedule puts transactions into an order, one after the other.
+// schedule builds the serial order by appending one transaction at a time. A transaction that has
+// been appended is called placed.
 type schedule struct {
 	c *checker
 	g *graph
-	// Transactions without a place, in order of their calls and of their ends.
+	// called and ended list the transactions that are not placed yet, sorted by call time and by
+	// end time.
 	called, ended list
-	missing       []int32   // transaction -> dependencies on others without a place
-	deadline      []int64   // transaction -> when the first one that depends on it had ended
+	missing       []int32   // transaction -> number of its dependencies on transactions that are not placed yet
+	deadline      []int64   // transaction -> earliest end of itself and of the transactions that depend on it
 	now           [][]int32 // key -> its versions so far; the last one is what a read would see now
-	unread        [][]int32 // key -> version -> readers without a place
-	unsure        [][]int32 // transaction -> keys that it found absent, in a version that is not known
+	unread        [][]int32 // key -> version -> number of readers that are not placed yet
+	unsure        [][]int32 // transaction -> keys that it found absent, where it is not known which deletion it saw
 	anyUnsure     bool
-	// Transactions of unknown outcome with a delete: nobody can see whether they took effect. They
-	// can get a place, but need none.
+	// deletes lists the transactions that have an unknown outcome and contain a delete, and that no
+	// read proves to have taken effect. They may be placed, but do not have to be.
 	deletes []int32
-	used    []bool // transaction -> has it a place
+	used    []bool // transaction -> whether it is placed
 	turns   []turn
 
-	// Dependencies that were learned from waits, in this order, and by the earlier transaction.
+	// learned holds the dependencies that untangle has added, oldest first. after indexes them by
+	// their earlier transaction.
 	learned []learnedEdge
 	after   map[int32][]int32
 	guesses []guess
-	before  [][]int32 // transaction -> those before it, in g and learned; nil until it is needed
+	before  [][]int32 // transaction -> its predecessors in g and in learned; nil until it is needed
 	begins  [][]int32 // key -> version -> see beginsOfRows; nil until it is needed
 }
 
-// turn is one place in the order, and what else could have been there.
+// turn is one position in the order: the transaction that was placed there, and the alternatives
+// that have not been tried.
 type turn struct {
 	transaction int32
 	others      []int32
 }
 
-// maxCorrections limits how often a wrong choice is corrected, in addition to one for each ten
-// transactions. Correct histories need far fewer.
+// maxCorrections limits backtracking. The search corrects at most maxCorrections wrong choices,
+// plus one for every ten transactions. Correct histories need far fewer.
 const maxCorrections = 20_000
 
 func newSchedule(c *checker, g *graph) *schedule {
@@ -110,7 +115,7 @@ func (s *schedule) setDeadlines() {
 	}
 }
 
-// run reports whether there is an order, as far as it looks.
+// run searches for an order, and reports whether it found one within the limit on backtracking.
 func (s *schedule) run() bool {
 	for back := 0; s.ended.first() >= 0; {
 		next := s.candidates()
@@ -133,8 +138,9 @@ func (s *schedule) run() bool {
 	return true
 }
 
-// candidates gives the transactions that can come next, the one that ended first before the others.
-// One that writes nothing can always come at once.
+// candidates returns the transactions that can be placed next, the one with the earliest deadline
+// first. If a read-only transaction can be placed, candidates returns only that one, because
+// placing it at once is never wrong.
 func (s *schedule) candidates() (all []int32) {
 	limit := s.c.ends[s.ended.first()]
 	for t := s.called.first(); t >= 0 && s.c.history[t].Call <= limit; t = s.called.after(t) {
@@ -153,8 +159,9 @@ func (s *schedule) candidates() (all []int32) {
 	return all
 }
 
-// fits reports whether a transaction would read now what it did read, and whether nobody else still
-// has to read what it would replace.
+// fits reports whether a transaction can be placed now. It must see exactly the versions that it
+// actually read, and must not overwrite a version that another unplaced transaction still has to
+// read.
 func (s *schedule) fits(t int32) bool {
 	for _, read := range s.c.reads[t] {
 		if s.version(read.key) != read.version {
@@ -202,7 +209,8 @@ func (s *schedule) place(t int32) {
 	}
 }
 
-// takeBack takes back the latest turn. It gives what else could have been there.
+// takeBack removes the last transaction from the order, and returns the untried alternatives for
+// its position.
 func (s *schedule) takeBack() (others []int32) {
 	last := s.turns[len(s.turns)-1]
 	s.turns = s.turns[:len(s.turns)-1]
@@ -227,14 +235,16 @@ func (s *schedule) takeBack() (others []int32) {
 	return last.others
 }
 
-// maxDeletes limits how many transactions of unknown outcome are tried in one place.
+// maxDeletes limits how many deleting transactions with an unknown outcome are tried at one
+// position of the order.
 const maxDeletes = 32
 
-// forAbsentReads prefers what helps transactions that found a key absent, if it is not known after
-// which deletion. all are those that can come next.
+// forAbsentReads adjusts the candidates in all to help transactions that found a key absent, where
+// it is not known which deletion they saw.
 //
-// Transactions of unknown outcome that delete a key come first. Those that write an absent key come
-// last, while somebody who has been called still has to find it absent.
+// It adds transactions with an unknown outcome that delete a key, and puts them first. It moves a
+// transaction to the end if that would write an absent key which an already called transaction
+// still has to find absent.
 func (s *schedule) forAbsentReads(all []int32, limit int64) []int32 {
 	needed := map[int32]bool{}
 	for t := s.called.first(); t >= 0 && s.c.history[t].Call <= limit; t = s.called.after(t) {
@@ -265,8 +275,9 @@ func (s *schedule) isAbsent(k int32) bool {
 	return v == 0 || s.c.isDelete(s.c.keys[k], v)
 }
 
-// list is a linked list of transactions. What was removed can be restored, the latest one first.
-type list struct{ next, previous []int32 } // the last element stands for the ends of the list
+// list is a doubly linked list of transactions. Removed elements can be restored, in reverse order
+// of removal.
+type list struct{ next, previous []int32 } // the last index is a sentinel that stands for both ends of the list
 
 func newList(n int, order []int32) list {
 	l := list{make([]int32, n+1), make([]int32, n+1)}

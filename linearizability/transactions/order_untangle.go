@@ -1,23 +1,26 @@
 package transactions
 
-// The order of two versions is chosen by placing one of their writers first. A transaction that
-// would replace a version has to wait until all that read that version have a place. So a wrong
-// choice ends with transactions that wait for each other.
+// The search chooses the order of two versions by placing one of their writers first. A transaction
+// that would overwrite a version must wait until all readers of that version are placed. A wrong
+// choice therefore ends in a deadlock, in which transactions wait for each other. This file
+// resolves such deadlocks.
 
-// guess is a choice that may be wrong.
+// guess is a correction by turnRound that is not certain, and that may have to be undone.
 type guess struct {
-	learned int // dependencies learned before it
+	learned int // number of dependencies that were learned before the guess
 	key     *key
-	// later has a place in the order, but writer was put before it.
+	// The guess is that writer comes before later, although later had already been placed.
 	writer, later int32
-	version       int32 // that kept writer waiting
+	version       int32 // the version whose readers writer was waiting for
 }
 
-// learnedEdge is a dependency that was learned: it must hold unless a guess was wrong.
+// learnedEdge is a dependency that the search has derived. It holds unless one of the guesses is
+// wrong.
 type learnedEdge struct{ from, to int32 }
 
-// untangle corrects a wrong choice, after no transaction can come next. It takes back all turns
-// since that choice. It reports false if it finds none.
+// untangle is called when no transaction can be placed next. It finds a wrong choice, takes back
+// all turns since that choice, and adds dependencies that prevent it. It returns false if it finds
+// no wrong choice.
 func (s *schedule) untangle() bool {
 	s.fillBefore()
 	limit := s.c.ends[s.ended.first()]
@@ -39,8 +42,9 @@ func (s *schedule) untangle() bool {
 	return false
 }
 
-// turnRound puts a transaction before the writer of a version that keeps it waiting. If it must be
-// certain, a reader of that version has to come after the transaction anyway.
+// turnRound looks for a version that t cannot overwrite yet because of unplaced readers, and
+// reorders t before the writer of that version. If certain is set, it does so only if one of these
+// readers must follow t anyway. Otherwise it records the change as a guess.
 func (s *schedule) turnRound(t int32, certain bool) bool {
 	for _, made := range s.c.wrote[t] {
 		k, v := s.c.keys[made.key], s.version(made.key)
@@ -94,7 +98,7 @@ func (s *schedule) refuteGuess() bool {
 	return true
 }
 
-// learn adds a dependency. The later transaction must have no place.
+// learn adds a dependency. The transaction to must not be placed yet.
 func (s *schedule) learn(from, to int32) {
 	if from == to {
 		return
@@ -107,8 +111,8 @@ func (s *schedule) learn(from, to int32) {
 	}
 }
 
-// mustFollow reports whether a transaction must come after another one, or after itself. Both have
-// no place yet.
+// mustFollow reports whether t must come after other, because of dependencies or real time. If t is
+// other, this detects a cycle. Neither transaction may be placed yet.
 func (s *schedule) mustFollow(t, other int32) bool {
 	found := map[int32]bool{}
 	for open := []int32{t}; len(open) > 0; {
@@ -147,9 +151,10 @@ func (s *schedule) fillBefore() {
 	}
 }
 
-// beginsOfRows gives for each version the transaction that made the first version of its row of
-// loose, as no other version comes between those of a row. It gives nobody for the version in
-// which the key began, and those that come right after it.
+// beginsOfRows returns, for each version, the transaction before which another writer of the key
+// must be put in order to precede that version. For a version in k.loose, this is the writer of the
+// first version of its row, because nothing can come between the versions of a row. For a version
+// in the chain, it is the version's own writer if k.scattered is set, and otherwise nobody.
 func (k *key) beginsOfRows() []int32 {
 	begins := make([]int32, len(k.versions))
 	for v := range begins {

@@ -24,10 +24,11 @@ func (c *checker) registers() {
 	})
 }
 
-// orderRegisters orders the versions of a key in the model Registers, as far as that is certain. A
-// transaction that read one version and wrote another one put them next to each other. Such rows of
-// versions are ordered by time: all transactions that saw a version took effect while it was there,
-// so if one of them ended before another one began, that tells which of their versions is earlier.
+// orderRegisters orders the versions of a key in the model Registers, as far as the order is
+// certain. If a transaction read one version and wrote another, the two versions are adjacent.
+// Adjacent versions form rows, which are then ordered by real time. Every transaction that read or
+// wrote a version took effect while that version was current. So if one such transaction ended
+// before another one began, its version is the earlier one.
 func (c *checker) orderRegisters(k *key) {
 	next, previous := c.overwrites(k)
 	done := make([]bool, len(k.versions))
@@ -41,7 +42,7 @@ func (c *checker) orderRegisters(k *key) {
 		rows = append(rows, row)
 	}
 	addRow(0)
-	for _, begins := range []bool{true, false} { // then what is left: circles
+	for _, begins := range []bool{true, false} { // the second pass picks up the remaining versions, which form cycles
 		for v := range k.versions {
 			if v > 0 && !done[v] && c.applied(k.versions[v].writer) && (previous[v] < 0) == begins {
 				addRow(int32(v))
@@ -63,8 +64,9 @@ func (c *checker) orderRegisters(k *key) {
 	c.orderRowsByTime(k)
 }
 
-// overwrites finds the versions that were read by the transaction that made the next version. -1:
-// none. If several did so, an update was lost; the other pairs are kept, which shows it.
+// overwrites links each version to the version that one of its readers wrote. It returns the links
+// in both directions, with -1 for none. If several readers overwrote the same version, an update
+// was lost. The additional links are then added to k.pairs, so that the graph shows the anomaly.
 func (c *checker) overwrites(k *key) (next, previous []int32) {
 	next, previous = make([]int32, len(k.versions)), make([]int32, len(k.versions))
 	for v := range next {
@@ -86,7 +88,8 @@ func (c *checker) overwrites(k *key) (next, previous []int32) {
 	return next, previous
 }
 
-// timedRow is one row of key.loose, with the times of all its witnesses.
+// timedRow is one row of key.loose, with the combined times of the transactions that wrote or read
+// its versions.
 type timedRow struct {
 	times
 	versions []int32
@@ -94,8 +97,8 @@ type timedRow struct {
 
 func (r timedRow) last() int32 { return r.versions[len(r.versions)-1] }
 
-// orderRowsByTime adds the pairs of rows whose order is certain from the times of their witnesses.
-// It leaves out those that follow from others.
+// orderRowsByTime adds a pair for any two rows whose order follows from the times of their writers
+// and readers. It omits pairs that follow from other pairs by transitivity.
 func (c *checker) orderRowsByTime(k *key) {
 	rows := make([]timedRow, len(k.loose))
 	for i, versions := range k.loose {
@@ -117,15 +120,15 @@ func (c *checker) orderRowsByTime(k *key) {
 			last = latest[before-1][1]
 		}
 		if last < 0 {
-			continue // only the row itself
+			continue // no other row ended before this one began
 		}
 		add := func(j int) {
-			if j < i || later.ended >= rows[j].began { // if each is before the other, one order shows it
+			if j < i || later.ended >= rows[j].began { // if each row precedes the other, a pair in one direction is enough to show that
 				k.pairs = append(k.pairs, pair{rows[j].last(), later.versions[0], byTime})
 			}
 		}
 		add(last)
-		for j := before - 1; j >= 0 && rows[j].ended >= rows[last].began; j-- { // all others are before last
+		for j := before - 1; j >= 0 && rows[j].ended >= rows[last].began; j-- { // the remaining rows precede last, so their pairs follow by transitivity
 			if j != i && j != last {
 				add(j)
 			}
@@ -133,7 +136,8 @@ func (c *checker) orderRowsByTime(k *key) {
 	}
 }
 
-// latestRows gives, for the rows up to each one, the two with the latest witnesses. -1: none.
+// latestRows returns, for each i, the indexes of the two rows in rows[:i+1] with the latest began,
+// or -1 where there is no such row.
 func latestRows(rows []timedRow) [][2]int {
 	latest := make([][2]int, len(rows))
 	now := [2]int{-1, -1}

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// Verdict is the result of a check. Undecided is not a pass: nobody knows whether the history is
+// Verdict is the result of a check. Undecided is not a pass: it is not known whether the history is
 // strictly serializable.
 type Verdict string
 
@@ -18,7 +18,7 @@ const (
 	Undecided            Verdict = "undecided"
 )
 
-// Dependency says why one transaction must come before another one.
+// Dependency says why a first transaction must come before a second one.
 type Dependency uint8
 
 const (
@@ -32,7 +32,7 @@ const (
 	RealTime
 )
 
-// Step is one arrow of a circle.
+// Step is one edge of a dependency cycle.
 type Step struct {
 	From, To int // transactions: indexes in Finding.Transactions
 	Kind     Dependency
@@ -44,11 +44,11 @@ type Step struct {
 // Finding is one proof that the history is not strictly serializable.
 type Finding struct {
 	Anomaly Anomaly
-	// Transactions that it is about: indexes in History.Transactions. Texts call them T1, T2, ...
-	// in this order, which is that of their calls.
+	// Transactions holds the indexes in History.Transactions of the transactions involved, in order
+	// of call. Texts refer to them as T1, T2, ... in this order.
 	Transactions []int
-	// Steps form a circle: each transaction in it must come before the next one. Nil if the finding
-	// needs no circle.
+	// Steps form a cycle in which each transaction must come before the next one. Steps is nil if
+	// the finding is not a cycle.
 	Steps []Step
 	// Text says what is wrong, for a finding without Steps.
 	Text string
@@ -58,13 +58,13 @@ type Finding struct {
 type Report struct {
 	Verdict      Verdict
 	Transactions int // in the history
-	Judged       int // the rest was not applied, or is of unknown outcome and nobody saw its writes
+	Judged       int // transactions checked; the others were not applied, or have an unknown outcome and were never seen
 	Elapsed      time.Duration
 	Start        int64 // first call of the history, nanoseconds; times in texts and pages count from it
 
 	// Findings has the most basic anomalies first, and at most MaxFindings of each kind.
 	Findings []Finding
-	Counts   map[Anomaly]int // all that were found
+	Counts   map[Anomaly]int // number of findings of each kind, including those beyond MaxFindings
 	Reasons  []string        // why the verdict is Undecided
 }
 
@@ -111,10 +111,10 @@ func (r Report) writeFinding(p *format.Printer, h History, f *Finding) {
 	}
 }
 
-// Conclusion follows from the steps of a circle.
+// Conclusion is the sentence that follows the steps of a cycle in a report.
 const Conclusion = "So each of these transactions would have to come before itself: no order is possible."
 
-// lines gives the proof, a sentence each.
+// lines returns the proof of the finding, with one sentence per line.
 func (f *Finding) lines() []string {
 	if f.Steps == nil {
 		return []string{f.Text + "."}

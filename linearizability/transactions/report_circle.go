@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// Measures of the picture of a circle, in pixels of its SVG.
+// Dimensions of the picture of a cycle, in SVG pixels.
 const (
 	boxWidth       = 290
 	boxGapX        = 270 // space for the label of an arrow
@@ -36,7 +36,7 @@ type box struct {
 type boxText struct {
 	X, Y       float64
 	Text, Full string
-	Involved   bool // its key is one of those on the arrows
+	Involved   bool // the operation's key occurs in one of the cycle's dependencies
 }
 
 type arrow struct {
@@ -47,7 +47,7 @@ type arrow struct {
 	RealTime       bool
 }
 
-// drawCircle draws the steps of a finding, nil if it has none or too many.
+// drawCircle draws the steps of a finding. It returns nil if the finding has no steps or too many.
 func drawCircle(h History, f *Finding) *circlePicture {
 	n := len(f.Steps)
 	if n == 0 || n > maxPictureSize {
@@ -111,7 +111,7 @@ func newBox(t *Transaction, number int, m Model, keys map[string]bool) box {
 	return b
 }
 
-// TextX and TitleY are the place of the title.
+// TextX and TitleY return the coordinates of the title.
 func (b box) TextX() float64  { return b.X + 10 }
 func (b box) TitleY() float64 { return b.Y + 18 }
 
@@ -145,7 +145,8 @@ func newArrow(from, to *box, s Step, two, first bool) arrow {
 	return a
 }
 
-// edge gives the point where a line from a point in the box in a direction leaves the box.
+// edge returns the point at which a ray leaves the box, including the gap around it. The ray starts
+// at (x, y), inside the box, and has the direction (dx, dy).
 func (b *box) edge(x, y, dx, dy float64) (float64, float64) {
 	far := math.Inf(1)
 	if dx != 0 {

@@ -40,10 +40,10 @@ type page struct {
 	Elapsed  string
 	Kinds    []kindRow
 	Findings []findingPart
-	More     int // findings beyond those
+	More     int // number of findings that the page does not show
 	Outcomes []outcomeRow
 
-	Conclusion string // of each circle
+	Conclusion string // shown below each cycle
 }
 
 type kindRow struct {

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// Measures of the picture of times, in pixels of its SVG.
+// Dimensions of the timeline picture, in SVG pixels.
 const (
 	timesLeft   = 250
 	timesWidth  = 780 // of the axis

@@ -32,7 +32,8 @@ func (c *checker) revisions() {
 	})
 }
 
-// addRevision remembers which write has a revision. A transaction can give one to all its writes.
+// addRevision records which write has a revision, and reports a revision that two transactions
+// share. Several writes of one transaction may have the same revision.
 func (c *checker) addRevision(k *key, w int32) {
 	revision := k.writes[w].revision
 	other, taken := k.revisions[revision]
@@ -46,15 +47,16 @@ func (c *checker) addRevision(k *key, w int32) {
 	})
 }
 
-// writeOfRevision finds the write that a transaction read, if w has the revision that was read. It
-// reports false if that one wrote something else.
+// writeOfRevision returns the write that a read observed, given that the write w has the revision
+// that was read. If the transaction of w did not write the value that was read, it reports an
+// anomaly and returns false.
 func (c *checker) writeOfRevision(k *key, w, t, at int32) (int32, bool) {
 	read, wrote, writer := c.operation(t, at), c.write(k, w), k.writes[w].by
 	if wrote.Kind != Delete && wrote.Value == read.Value {
 		return w, true
 	}
 	if same, ok := k.byValue[read.Value]; ok && k.writes[same.first].by == writer {
-		return same.first, true // it wrote the key several times
+		return same.first, true // the writer wrote the key several times
 	}
 	c.found.add(c, DuplicateWrite, []int32{writer, t}, func(name names) string {
 		return fmt.Sprintf("%s %s, but %s %s: two versions have the same revision", name(writer), c.did(wrote), name(t), c.did(read))
@@ -62,8 +64,8 @@ func (c *checker) writeOfRevision(k *key, w, t, at int32) (int32, bool) {
 	return 0, false
 }
 
-// writeOfUnknown finds the write that a transaction read, if no reply named the revision. Then the
-// writer got no reply, and is recognized by the value.
+// writeOfUnknown returns the write that a read observed, for a revision that no write is known to
+// have. The writer then got no reply, so its write is identified by the value.
 func (c *checker) writeOfUnknown(k *key, t, at int32) (w int32, ok bool) {
 	read := c.operation(t, at)
 	same, known := k.byValue[read.Value]

@@ -7,17 +7,17 @@ import (
 	"sort"
 )
 
-// orderRevisions orders the versions of a key in the model Revisions. Those that nobody read and no
-// reply named are loose.
+// orderRevisions orders the versions of a key in the model Revisions. A version whose revision is
+// not known, from either a reply or a read, goes into k.loose.
 func (c *checker) orderRevisions(k *key) {
-	numbered := make([]int32, 0, len(k.writes)) // writes
+	numbered := make([]int32, 0, len(k.writes)) // the writes whose revision is known
 	for i := range k.writes {
 		w := &k.writes[i]
 		switch {
 		case w.version == 0 || !c.applied(w.by):
 		case w.revision == 0:
 			k.loose = append(k.loose, []int32{w.version})
-		case k.revisions[w.revision] == int32(i): // otherwise two have the same
+		case k.revisions[w.revision] == int32(i): // skip a write whose revision duplicates that of another write
 			numbered = append(numbered, int32(i))
 		}
 	}
@@ -32,8 +32,8 @@ func (c *checker) orderRevisions(k *key) {
 	}
 }
 
-// times of a version: when its first witness had ended, and when its last one began. Witnesses are
-// its writer and its readers.
+// times summarizes the witnesses of a version, which are its writer and its readers. ended is the
+// earliest end of any witness, and began is the latest call.
 type times struct{ ended, began int64 }
 
 func (c *checker) times(k *key, v int32) times {
@@ -50,7 +50,8 @@ func (c *checker) times(k *key, v int32) times {
 	return at
 }
 
-// placeLoose finds the versions of the chain that are certainly before or after each loose one.
+// placeLoose finds, for each loose version, the versions of the chain that real time puts before
+// and after it, and adds these pairs.
 func (c *checker) placeLoose(k *key) {
 	n := len(k.chain)
 	ended, began := make([]int64, n), make([]int64, n)
@@ -58,7 +59,7 @@ func (c *checker) placeLoose(k *key) {
 		at := c.times(k, v)
 		ended[i], began[i] = at.ended, at.began
 	}
-	for i := range n - 1 { // the minimum from i on, and the maximum up to i
+	for i := range n - 1 { // make ended[i] the minimum from i on, and began[i] the maximum up to i
 		ended[n-2-i] = min(ended[n-2-i], ended[n-1-i])
 		began[i+1] = max(began[i+1], began[i])
 	}
@@ -77,16 +78,16 @@ func (c *checker) placeLoose(k *key) {
 	}
 }
 
-// placeAbsentReads finds out which version those transactions read that found the key absent: the
-// one in which it began, or a deletion.
+// placeAbsentReads determines which version each transaction that found the key absent has read:
+// the initial version, or one of the deletions.
 func (c *checker) placeAbsentReads(k *key) {
-	var deletions []int // places in the chain
+	var deletions []int // indexes in the chain of the initial version and of the deletions
 	for i, v := range k.chain {
 		if i == 0 || c.isDelete(k, v) {
 			deletions = append(deletions, i)
 		}
 	}
-	unplaced := false // deletions that are not in the chain
+	unplaced := false // whether there is a deletion that is not in the chain
 	for i := range k.writes {
 		w := &k.writes[i]
 		unplaced = unplaced || w.revision == 0 && c.write(k, int32(i)).Kind == Delete && c.history[w.by].Outcome != NotApplied
@@ -97,9 +98,9 @@ func (c *checker) placeAbsentReads(k *key) {
 		}
 		return
 	}
-	place := make([]int, len(k.versions))  // version -> its place in the chain
-	ended := make([]int64, len(k.chain)+1) // when a witness of this or a later version had ended
-	began := make([]int64, len(k.chain))   // when the last witness of this or an earlier version began
+	place := make([]int, len(k.versions))  // version -> its index in the chain
+	ended := make([]int64, len(k.chain)+1) // earliest end of any witness of this or a later version
+	began := make([]int64, len(k.chain))   // latest call of any witness of this or an earlier version
 	ended[len(k.chain)] = math.MaxInt64
 	for i, v := range k.chain {
 		at := c.times(k, v)
@@ -109,13 +110,13 @@ func (c *checker) placeAbsentReads(k *key) {
 		ended[i] = min(ended[i], ended[i+1])
 	}
 	for _, t := range k.absent {
-		own := len(k.chain) // place of the version that t made
+		own := len(k.chain) // index in the chain of the version that t wrote, if any
 		for _, made := range c.wrote[t] {
 			if made.key == k.number && place[made.version] > 0 {
 				own = place[made.version]
 			}
 		}
-		// the reader can only have seen those from first to last-1
+		// The reader can only have seen one of deletions[first:last].
 		last := max(1, sort.Search(len(deletions), func(i int) bool {
 			return deletions[i] >= own || began[deletions[i]] > c.history[t].Return
 		}))
@@ -124,8 +125,9 @@ func (c *checker) placeAbsentReads(k *key) {
 			k.unsure = append(k.unsure, t)
 			continue
 		}
-		// if it can have seen none, its read was stale; if it wrote the key, it read the version
-		// before
+		// Take the last candidate. If the range is empty, the read was stale, and the graph will
+		// show that. If t also wrote the key, it must have read the last deletion before its own
+		// version.
 		c.readVersion(k, k.chain[deletions[last-1]], t)
 	}
 }

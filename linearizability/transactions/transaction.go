@@ -9,12 +9,14 @@ import (
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
 
-// Model says what a key is, and so how the order of its versions is known.
+// Model says what kind of object a key is, which determines how the checker finds the order of its
+// versions.
 type Model string
 
 const (
-	// Revisions: a register whose versions have numbers that grow, as in kvorum. A write of unknown
-	// outcome has none, so it is recognized by its value, which nobody else may write to that key.
+	// Revisions means that a key is a register whose versions have increasing numbers, as in
+	// kvorum. A write with an unknown outcome has no revision and is identified by its value, so no
+	// other write may store the same value in that key.
 	Revisions Model = "revisions"
 	// Lists: transactions append to a key and read the whole list. No element is appended twice.
 	Lists Model = "lists"
@@ -58,7 +60,8 @@ type Operation struct {
 	Revision uint64
 }
 
-// Transaction is what one client did in one step, and what it saw. One that only reads is one, too.
+// Transaction is a group of operations that one client executed atomically, together with their
+// results. It may be read-only.
 type Transaction struct {
 	Client  int
 	Node    string // optional: which node answered
@@ -100,7 +103,7 @@ func (t *Transaction) Validate(m Model) error {
 	for i := range t.Operations {
 		o := &t.Operations[i]
 		if o.Kind == Read && t.Outcome != Applied {
-			continue // it counts for nothing
+			continue // the checker ignores such a read
 		}
 		if err := o.validate(m, t.Outcome); err != nil {
 			return fmt.Errorf("operation %d, %s of %s: %w", i+1, format.Clip(string(o.Kind), format.MaxShown), format.Quote(o.Key), err)

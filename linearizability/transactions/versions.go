@@ -7,15 +7,16 @@ func (k *key) pairChain() {
 	}
 }
 
-// orderByAtomicity uses that transactions are seen as a whole: if one read a key from t, and
-// another key that t wrote, too, but in another version, then that version is later. This matters
-// where the version of t is loose.
+// orderByAtomicity derives the order of versions from the atomicity of transactions. Suppose that a
+// reader saw one write of a transaction w, but read a different version of another key that w also
+// wrote. That version must then be later than the one that w wrote. This adds information only if
+// w's version is loose.
 func (c *checker) orderByAtomicity() {
 	rows := make([]map[int32]int, len(c.keys)) // key -> loose version -> its row
 	found := false
 	for i, k := range c.keys {
 		if len(k.loose) == 0 || c.model == Lists {
-			continue // unseen elements come last anyway
+			continue // nothing to order; in Lists, elements that were never read come last anyway
 		}
 		found = true
 		rows[i] = map[int32]int{}
@@ -28,7 +29,7 @@ func (c *checker) orderByAtomicity() {
 	if !found {
 		return
 	}
-	latest := make([]struct{ reader, version int32 }, len(c.keys)) // of each key; readers count from 1
+	latest := make([]struct{ reader, version int32 }, len(c.keys)) // for each key, its most recent reader plus 1, and the version that it read
 	for i := range c.history {
 		t := int32(i)
 		for _, read := range c.reads[t] {

@@ -14,13 +14,14 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Start queues a write and returns at once. Wait, to be called once, returns the result, also if
-// the write was refused.
+// Start queues a write and returns immediately. The caller must call Wait on the proposal exactly
+// once to get the result. If the write was refused, Wait returns the error.
 func (c *Controller) Start(command store.Command) *Proposal { return c.proposer.start(command) }
 
-// Read returns a view that is fresh enough, for any number of keys. A linearizable read waits for
-// the answers of a majority, and until this replica has applied what was committed when the read
-// began. It takes no lock and waits for no writer. Errors are of type *Error.
+// Read returns a view that is as fresh as o requires. The caller may read any number of keys from
+// the view. A linearizable read waits until a majority has confirmed the leader's term, and until
+// this replica has applied everything that was committed when the read began. Read neither locks
+// the data nor waits for writers. Errors are of type *Error.
 func (c *Controller) Read(ctx context.Context, o ReadOptions) (*store.View, wire.Receipt, error) {
 	return c.reads.read(ctx, o)
 }
@@ -28,21 +29,23 @@ func (c *Controller) Read(ctx context.Context, o ReadOptions) (*store.View, wire
 // View returns the newest state that this replica has applied.
 func (c *Controller) View() *store.View { return c.fsm.view() }
 
-// Changed returns a channel that is closed when the next view is published. Call it before View,
-// then wait.
+// Changed returns a channel that is closed when the next view is published. To miss no view, call
+// Changed first, then View, and then wait on the channel.
 func (c *Controller) Changed() <-chan struct{} { return c.fsm.changed.Wait() }
 
-// WaitView returns the first view for which holds returns true, beginning with the present one. It
-// fails when ctx or the controller ends.
+// WaitView returns the first view for which holds returns true, starting with the current view. It
+// fails if ctx ends or the controller closes.
 func (c *Controller) WaitView(ctx context.Context, holds func(*store.View) bool) (*store.View, error) {
 	return c.fsm.waitView(ctx, holds)
 }
 
-// ExpiresIn returns how long a row still lives, whose expiry is as in store.Row. While the shard
-// has no leader, the time of the state machine may stand still, and the row live longer. Only the
-// leader knows this time exactly. Another replica counts from when it applied the last entry, so it
-// may return more than is left: little more, or, after its restart in an idle shard, for how long
-// it was idle.
+// ExpiresIn returns the remaining lifetime of a row, given its store.Row.Expires. The row may live
+// longer than that, because the state machine's clock can stand still while the shard has no
+// leader.
+//
+// Only the leader knows that clock exactly. Any other replica estimates it from the time since it
+// applied the last entry, so its result may be too high. The error is usually small, but after a
+// restart in an idle shard it can be as large as the time for which the shard was idle.
 func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 	view, now := c.View(), uint64(0)
 	if c.Leading() {
@@ -50,14 +53,14 @@ func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 	} else {
 		now = view.Elapsed() + uint64(c.fsm.sinceApplied().Milliseconds())
 	}
-	if expires <= now { // it is there: so it expires at any moment
+	if expires <= now { // the row is overdue but still exists, so it will expire at any moment
 		return time.Millisecond
 	}
 	return time.Duration(expires-now) * time.Millisecond
 }
 
-// Age returns how long ago something happened at a time of the state machine: see
-// store.View.Elapsed.
+// Age returns how much time has passed since the given reading of the state machine's clock (see
+// store.View.Elapsed).
 func (c *Controller) Age(since uint64) time.Duration {
 	return time.Duration(c.View().Elapsed()-since)*time.Millisecond + c.fsm.sinceApplied()
 }
@@ -82,29 +85,31 @@ func (c *Controller) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	return nil
 }
 
-// ReleaseWrites lets the writes go on that HoldWrites keeps waiting under this id.
+// ReleaseWrites ends the hold that HoldWrites began with this id, so that writes continue.
 func (c *Controller) ReleaseWrites(id string) { c.queue.release(id) }
 
 // Snapshot takes a snapshot now and returns its last index. If nothing was written since the newest
-// snapshot, it returns the index of that one.
+// snapshot, it returns the index of that snapshot.
 func (c *Controller) Snapshot(ctx context.Context) (uint64, error) {
 	return c.diskUse.takeSnapshot(ctx)
 }
 
-// Leader returns the node that this one takes for the leader, "" if it knows none.
+// Leader returns the name of the node that this replica believes to be the leader, or "" if it
+// knows of no leader.
 func (c *Controller) Leader() string { return c.role.leader() }
 
 // Leading reports whether this node leads its shard and has applied an entry of its term.
 func (c *Controller) Leading() bool { return c.role.leading() }
 
-// LeaderChanged returns a channel that is closed when this node next hears of another leader, or
-// begins to lead. Call it before Leader, then wait. Do not rely on it alone: changes while raft is
-// being replaced are not announced.
+// LeaderChanged returns a channel that is closed when this node next learns of a new leader or
+// becomes the leader. To miss no change, call LeaderChanged first, then Leader, and then wait on
+// the channel. Callers also need a timeout, because changes are not announced while the raft
+// instance is being replaced.
 func (c *Controller) LeaderChanged() <-chan struct{} { return c.guard.LeaderChanged() }
 
-// WaitLeader waits until an entry of a later term than after has been applied here, and, where this
-// node takes itself for the leader, until it may answer as one. It returns who leads as far as this
-// node knows, and the term of the last applied entry.
+// WaitLeader waits until this replica has applied an entry whose term is greater than after, and
+// knows a leader. If this node is that leader, WaitLeader also waits until it is ready to serve
+// requests (see Leading). It returns the leader's node and the term of the last applied entry.
 func (c *Controller) WaitLeader(ctx context.Context, after uint64) (leader string, term uint64, err error) {
 	view, err := c.WaitView(ctx, func(v *store.View) bool {
 		if v.Term() <= after {
@@ -119,21 +124,24 @@ func (c *Controller) WaitLeader(ctx context.Context, after uint64) (leader strin
 	return leader, view.Term(), nil
 }
 
-// LeadFirst makes this replica call the first election of a new shard as soon as a majority of its
-// members can vote, instead of after --heartbeat-timeout. It does nothing once the shard has had a
-// leader. Only one member should do so, or votes are split and raft's timeouts decide. It returns
-// when there is a leader, or when it gives up.
+// LeadFirst makes this replica start the first election of a new shard as soon as a majority of the
+// members can vote, instead of waiting for --heartbeat-timeout. It does nothing if the shard has
+// had an election before. Only one member should call it; otherwise the votes are split, and the
+// election has to wait for raft's own timeouts. LeadFirst returns when there is a leader, or after
+// leadFirstTime.
 func (c *Controller) LeadFirst() { c.elections.leadFirst() }
 
-// TransferLeadership hands leadership to a voter; "": to the voter with the longest log that could
-// lead. It returns when that node leads. It does nothing if that node leads already.
+// TransferLeadership hands leadership to the voter on the node named to. If to is "", it chooses
+// the voter with the longest log among those that are fit to lead. It returns when that node has
+// become the leader, and does nothing if the node is the leader already.
 func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 	return c.leadership.transfer(ctx, to)
 }
 
-// ChangeMember changes one member of the shard. This replica must lead. It changes nothing, and
-// fails, if the configuration is not the one that was committed at index configuration: what was
-// planned for that one may be wrong for another. A change that was made already succeeds.
+// ChangeMember adds, promotes or removes one member of the shard. This replica must be the leader.
+// configuration is the log index of the Raft configuration on which the caller based its decision.
+// If the members have changed since then, ChangeMember fails without effect, because the change may
+// no longer be right. Repeating a change that was already made succeeds.
 func (c *Controller) ChangeMember(ctx context.Context, change kv.MemberAction, id string, configuration uint64) error {
 	return c.membership.change(ctx, change, id, configuration)
 }
@@ -147,13 +155,14 @@ func (c *Controller) CommittedMembers(ctx context.Context) (store.Configuration,
 	return view.Configuration(), nil
 }
 
-// IsMember reports whether this replica belongs to the shard and hears from its leader, as far as
-// it knows. If not, it may have been removed.
+// IsMember reports whether this replica is in the newest configuration that it knows, and knows a
+// leader. If it returns false, the replica may have been removed from the shard.
 func (c *Controller) IsMember() bool {
 	return c.Leader() != "" && slices.ContainsFunc(c.role.servers(), func(s raft.Server) bool { return string(s.ID) == c.cfg.ID })
 }
 
-// Members are the nodes whose replicas vote in the shard, by name, with their present addresses.
+// Members returns the nodes that have a voting replica of the shard, sorted by name, with their
+// current addresses.
 func (c *Controller) Members() []wire.Member {
 	var members []wire.Member
 	for _, id := range raftguard.Voters(c.role.servers()) {
@@ -166,5 +175,6 @@ func (c *Controller) Members() []wire.Member {
 	return members
 }
 
-// Locate returns the node of a replica with its addresses; they are empty if nobody knows them.
+// Locate returns the node that runs the replica with this id. The node's addresses are empty if
+// they are unknown.
 func (c *Controller) Locate(id string) wire.Member { return c.dialer.locate(id) }

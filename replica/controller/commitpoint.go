@@ -9,28 +9,31 @@ import (
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
-// commitPoint is what a leader's answer to a ReadIndex request tells about the log: the entry at
-// index is committed, and of the leader's own term. That stays true whoever leads later.
+// commitPoint is what a follower learns from the leader's answer to a ReadIndex request: the entry
+// at index is committed, and it was written in the leader's own term. This remains true even if the
+// leader changes.
 type commitPoint struct {
 	leader      string
 	term, index uint64
 }
 
-// commitPoints tells this node's raft what is committed, as soon as a read has learnt it from the
-// leader. Otherwise a follower hears of it only with the leader's next message, up to two commit
-// timeouts later if nobody writes, and each read right after a write would wait that long.
+// commitPoints passes a commit index to the local raft instance as soon as a read has learned it
+// from the leader. Otherwise a follower would learn it only from the leader's next message. In an
+// idle shard that takes up to two commit timeouts, and every read that directly follows a write
+// would wait that long.
 //
-// Raft gets the message without entries that the leader could have sent at that moment. So raft's
-// own rules decide: it compares the term of the entry before it commits anything, and refuses the
-// message of a deposed leader. Raft also takes it for a sign that the leader is alive. That is
-// true: the leader has just answered, and a majority is in its term. A leader that commits
-// nothing new causes no such message, so followers still notice one that hangs.
+// commitPoints gives raft an empty AppendEntries message, which the leader itself could have sent
+// at that moment. Raft's normal checks therefore apply: it compares the term of the entry before it
+// commits anything, and it refuses the message if the leader was deposed. Raft also treats the
+// message as a sign that the leader is alive, which is correct because the leader has just answered
+// and a majority is in its term. A leader that commits nothing new causes no such messages, so
+// followers still notice a leader that hangs.
 type commitPoints struct {
 	*env
 	fsm     *fsm
 	refused *timedTerm                  // the term of a slow leader whose messages are refused
-	newest  atomic.Pointer[commitPoint] // that raft may not know yet; nil: none
-	due     await.Signal                // run should look again
+	newest  atomic.Pointer[commitPoint] // the newest point that raft may not know yet, or nil
+	due     await.Signal                // wakes run
 }
 
 // learn remembers a commit point and wakes run.
@@ -39,16 +42,17 @@ func (p *commitPoints) learn(point commitPoint) {
 	p.due.Send()
 }
 
-// stored is called after each write to the log: the entry at the commit point may be there now.
+// stored is called after each write to the log. It wakes run, because the entry at the commit point
+// may just have arrived.
 func (p *commitPoints) stored() {
 	if p.newest.Load() != nil {
 		p.due.Send()
 	}
 }
 
-// run gives commit points to raft until the controller closes. If the entry has not
-// arrived yet, or another one is still in its place, it tries again after the next write to the
-// log.
+// run passes commit points to raft until the controller closes. If the log does not have the
+// committed entry yet, or still has a conflicting entry at that index, run tries again after the
+// next write to the log.
 func (p *commitPoints) run() {
 	for {
 		select {
@@ -71,7 +75,8 @@ func (p *commitPoints) run() {
 	}
 }
 
-// message is what the leader would send to a follower that has all entries up to the point.
+// message returns the AppendEntries request that the leader would send to a follower that already
+// has all entries up to the commit point.
 func (p *commitPoint) message() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raftguard.Header(p.leader),

@@ -17,9 +17,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Config describes one replica. All fields are needed but ClusterID, ID, FirstSettings, Joins,
+// Config describes one replica. These fields are optional: ClusterID, ID, FirstSettings, Joins,
 // Locate, Disks, SplitSnapshot, SplitAt, SplitsChanged, Logger, Registerer, MemoryQuota,
-// MemoryElsewhere, Replicas and Activity.
+// MemoryElsewhere, Replicas and Activity. All others are required.
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
@@ -29,44 +29,47 @@ type Config struct {
 	ID           string
 	ShardCount   uint32
 	SlotFunction store.SlotFunction
-	// bound of the shard's idempotency rows; the value of the first Init counts
+	// IdempotencyBytes limits the memory for the shard's idempotency rows. Only the value in the
+	// shard's first Init command has an effect.
 	IdempotencyBytes uint64
-	MaxValueBytes    int64         // messages of other members may be longer by this much
+	MaxValueBytes    int64         // added to the size limit for Raft messages from other members
 	Members          []wire.Member // initial members of this shard, this node included
-	// FirstSettings, unless nil, are those with which the slot table of a new shard 0 begins.
+	// FirstSettings, if not nil, are the initial cluster settings in the slot table of a new shard
+	// 0.
 	FirstSettings *store.SettingsChange
-	// Joins: the shard exists, and its leader will add this replica. Members are those at present.
+	// Joins is true if the shard already exists and its leader will add this replica. Members then
+	// lists the shard's current members.
 	Joins bool
-	// Locate, unless nil, gives the present addresses of a node.
+	// Locate, if not nil, returns the current addresses of a node.
 	Locate func(node string) (wire.Member, bool)
-	// Disks are the disk ids of nodes, by name: of this one, and of those that have a first replica
-	// of the shard. All members must know them before the first vote, so that one that comes back
-	// with another disk is refused (guard G11, wiped disk).
+	// Disks maps node names to disk ids, for this node and for the nodes of the shard's initial
+	// replicas. All members must know these ids before the first election, so that they can refuse
+	// a member that comes back with a different disk (guard G11, wiped disk).
 	Disks map[string]string
-	// SplitSnapshot is the first state of a shard that was made by a split. It is needed while the
-	// replica has no snapshot of its own; nil otherwise.
+	// SplitSnapshot is the initial state of a shard that was created by a split. It is required
+	// until the replica has a snapshot of its own, and is nil otherwise.
 	SplitSnapshot *store.SplitSnapshot
-	// SplitAt is when the other shard gave up the slots in SplitSnapshot, as far as this node
+	// SplitAt is when the parent shard handed over the keys in SplitSnapshot, as far as this node
 	// knows.
 	SplitAt time.Time
 	// SplitsChanged, unless nil, is called when the shard has handed over slots or released a split
 	// snapshot: see store.View.SplitSnapshots. It must not block.
 	SplitsChanged func()
 	DataDir       string
-	Disk          *raftstore.Disk    // that of DataDir, shared by all replicas of the node
-	Journal       *raftstore.Journal // shared, too
-	MemoryQuota   uint64             // bytes, see MemoryUsed; puts beyond it get memory-quota; 0 = none
-	// MemoryElsewhere is what the other replicas of the node use of the same quota; nil: there are
-	// none.
+	Disk          *raftstore.Disk    // the disk that holds DataDir, shared by all replicas of the node
+	Journal       *raftstore.Journal // shared by all replicas of the node
+	MemoryQuota   uint64             // limit for MemoryUsed in bytes, above which puts fail with memory-quota; 0 means no limit
+	// MemoryElsewhere returns how much of MemoryQuota the other replicas of the node use. It may be
+	// nil if there are no other replicas.
 	MemoryElsewhere func() uint64
-	// Replicas returns how many replicas the node has open. They share the memory of the log cache.
-	// nil: this is the only one.
+	// Replicas returns how many replicas the node has open; they divide the log cache's memory
+	// among them. It may be nil if this is the only replica.
 	Replicas func() int
-	// Activity is shared by the replicas of the node; nil: this is the only one.
+	// Activity is shared by all replicas of the node. It may be nil if this is the only replica.
 	Activity   *Activity
 	Tuning     Tuning
-	Security   *peer.Security // of connections to other nodes
-	Dial       peer.DialFunc  // opens them; default: network.Dial
+	Security   *peer.Security // secures the connections to other nodes
+	Dial       peer.DialFunc  // opens connections to other nodes; the default is network.Dial
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -118,7 +121,7 @@ func (cfg Config) withDefaults() Config {
 	return cfg
 }
 
-// pollInterval is how often the loops poll what raft does not announce.
+// pollInterval is how often the background loops check for changes that raft does not announce.
 func (cfg *Config) pollInterval() time.Duration {
 	return min(max(cfg.Tuning.HeartbeatTimeout/5, 10*time.Millisecond), 200*time.Millisecond)
 }
@@ -133,8 +136,9 @@ func (cfg *Config) logCacheBytes() uint64 {
 	return cfg.Tuning.LogCacheBytes / uint64(max(cfg.Replicas(), 1))
 }
 
-// spareMessageBytes is what a message may have besides one full log entry. A transaction needs
-// 4 MiB, and the sender may have other limits than this node.
+// spareMessageBytes is how much larger than one full log entry a Raft message may be. The margin is
+// needed because a transaction can take 4 MiB, and because the sender may be configured with higher
+// limits than this node.
 const spareMessageBytes = 16 << 20
 
 func (c *Controller) newRaftConfig() raftguard.Config {

@@ -14,11 +14,12 @@ import (
 // answer "yes" within this time, the others are not asked.
 const promptReply = 5 * time.Millisecond
 
-// confirmTerm returns nil if a majority of the leader's voters (with the leader, if it is one) was
-// still in its term after the call. It takes at most ConfirmTimeout.
+// confirmTerm returns nil if a majority of the voters was still in the leader's term at some time
+// after the call began. The leader counts for that majority if it is a voter. The call takes at
+// most ConfirmTimeout.
 func (ri *readIndex) confirmTerm(ctx context.Context, r *raft.Raft, term uint64) *Error {
 	others, missing := ri.otherVoters(raftguard.Voters(r.GetConfiguration().Configuration().Servers), ri.cfg.ID)
-	if r.CurrentTerm() != term { // these may be the voters of a later leader
+	if r.CurrentTerm() != term { // the term has changed, so the voters just read may be those of a later leader
 		return ri.role.misdirected()
 	}
 	if missing <= 0 {
@@ -27,12 +28,12 @@ func (ri *readIndex) confirmTerm(ctx context.Context, r *raft.Raft, term uint64)
 	return ri.askVoters(ctx, others, missing, term)
 }
 
-// askVoters returns nil when the missing number of these voters have said that they are in term. It
-// takes at most ConfirmTimeout.
+// askVoters asks the voters in ids whether they are in term, and returns nil as soon as the number
+// of confirmations reaches missing. It takes at most ConfirmTimeout.
 //
-// Any of them will do. So it first asks only as many as are missing, and prefers those that
-// answered promptly the last time. As soon as one of them says "no", or promptReply is over, it
-// asks all.
+// To save messages, it first asks only as many voters as it needs, preferring those that answered
+// promptly last time. It asks all the others as soon as a voter says "no" or promptReply has
+// passed.
 func (ri *readIndex) askVoters(ctx context.Context, ids []string, missing int, term uint64) *Error {
 	voters := make([]*controlPeer, len(ids))
 	for i, id := range ids {
@@ -56,7 +57,7 @@ func (ri *readIndex) askVoters(ctx context.Context, ids []string, missing int, t
 		select {
 		case reply := <-replies:
 			answers++
-			if reply.term > term { // somebody may lead in that term
+			if reply.term > term { // the later term may already have a new leader
 				return ri.role.misdirected()
 			}
 			if reply.answer != controlYes { // "no", or the voter could not be reached
@@ -87,8 +88,9 @@ func (ri *readIndex) noMajority() *Error {
 	return newError(wire.CodeNoLeader, "node "+ri.cfg.Node+" reaches no majority of its shard: ask another node, or try again")
 }
 
-// otherVoters returns the voters besides this replica and the leader, and how many of them a
-// majority needs. These two are witnesses without a further question, but only if they vote (W3).
+// otherVoters returns the voters other than this replica and the leader, and how many of them must
+// confirm the term to complete a majority. This replica and the leader count without being asked
+// again, but only if they are voters (rule W3).
 func (ri *readIndex) otherVoters(voters []string, leader string) (others []string, missing int) {
 	missing = len(voters)/2 + 1
 	for _, id := range voters {
@@ -101,8 +103,9 @@ func (ri *readIndex) otherVoters(voters []string, leader string) (others []strin
 	return others, missing
 }
 
-// movePromptFirst moves the voters that answered promptly the last time to the front. It returns
-// how many voters to ask first: only as many as are needed if so many are prompt, otherwise all.
+// movePromptFirst moves the voters that answered promptly last time to the front of the slice. It
+// returns how many voters to ask first: needed, if at least that many were prompt, and otherwise
+// all of them.
 func movePromptFirst(voters []*controlPeer, needed int) int {
 	prompt := 0
 	for i, p := range voters {
@@ -117,9 +120,9 @@ func movePromptFirst(voters []*controlPeer, needed int) int {
 	return needed
 }
 
-// requestTerm asks a voter whether it is in term, and remembers whether it answers promptly. If no
-// reply comes, replies gets the zero frame, which counts as "no". The channel needs space for it,
-// since askVoters may have returned.
+// requestTerm asks a voter whether it is in term, and records whether it answers promptly. If no
+// reply comes, the zero frame is sent on replies, which counts as "no". The channel must have
+// buffer space for the reply, because askVoters may already have returned.
 func (p *controlPeer) requestTerm(term uint64, replies chan<- controlFrame) {
 	asked := time.Now()
 	p.send(controlFrame{kind: controlConfirm, term: term}, func(reply controlFrame, ok bool) {

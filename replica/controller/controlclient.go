@@ -25,7 +25,8 @@ type controlRequest struct {
 	reply controlReplyTo
 }
 
-// controlPeers are the control connections to other replicas, made when they are first needed.
+// controlPeers holds the control connections to the other replicas (see controlKind). Each
+// connection is opened when it is first needed.
 type controlPeers struct {
 	*env
 	role   *role
@@ -48,7 +49,7 @@ func (ps *controlPeers) get(id string) *controlPeer {
 		return p
 	}
 	if ps.ctx.Err() != nil {
-		return &controlPeer{id: id} // a nil queue takes nothing: send answers not ok
+		return &controlPeer{id: id} // the controller is closing; with a nil queue, every send fails immediately
 	}
 	p = &controlPeer{id: id, queue: make(chan controlRequest, controlQueue)}
 	ps.byID[id] = p
@@ -56,7 +57,7 @@ func (ps *controlPeers) get(id string) *controlPeer {
 	return p
 }
 
-// others are the connections to all other voters.
+// others returns the connections to all other voters.
 func (ps *controlPeers) others() []*controlPeer {
 	var others []*controlPeer
 	for _, id := range raftguard.Voters(ps.role.servers()) {
@@ -67,7 +68,7 @@ func (ps *controlPeers) others() []*controlPeer {
 	return others
 }
 
-// canLead asks a member whether it could lead.
+// canLead asks a member whether it is fit to lead.
 func (ps *controlPeers) canLead(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
@@ -75,7 +76,7 @@ func (ps *controlPeers) canLead(ctx context.Context, id string) bool {
 	return ok && reply.answer == controlYes
 }
 
-// majorityIsUp reports whether so many members can vote that this replica can be elected.
+// majorityIsUp reports whether enough other voters are reachable and healthy to elect this replica.
 func (ps *controlPeers) majorityIsUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
@@ -84,7 +85,8 @@ func (ps *controlPeers) majorityIsUp(ctx context.Context) bool {
 	return poll(ctx, others, (len(others)+1)/2, controlFrame{kind: controlStatus}, isUp)
 }
 
-// poll sends a request to all peers, and reports whether the missing number of them agree in time.
+// poll sends a request to all peers, and reports whether at least missing of them agree before ctx
+// ends.
 func poll(ctx context.Context, peers []*controlPeer, missing int, request controlFrame, agrees agreement) bool {
 	answers := make(chan bool, len(peers))
 	for _, other := range peers {
@@ -103,16 +105,16 @@ func poll(ctx context.Context, peers []*controlPeer, missing int, request contro
 	return missing == 0
 }
 
-// controlPeer sends control requests to one member over one connection, which it dials when there
-// is something to send. run ends with its context.
+// controlPeer sends control requests to one member over a single connection, which it dials when
+// there is something to send. Its goroutine, run, ends when the controller closes.
 type controlPeer struct {
-	id    string // of the replica
+	id    string // the member's replica id
 	queue chan controlRequest
-	slow  atomic.Bool // it did not answer the last confirmation in time: others are asked first
+	slow  atomic.Bool // the member was late with its last confirmation, so askVoters prefers other members
 }
 
-// send queues a request. reply is called exactly once, from another goroutine or, if the queue is
-// full, from this one. It must not block.
+// send queues a request. reply is called exactly once: normally from another goroutine, but from
+// the caller's goroutine if the queue is full. reply must not block.
 func (p *controlPeer) send(f controlFrame, reply controlReplyTo) {
 	select {
 	case p.queue <- controlRequest{f, reply}:
@@ -150,7 +152,7 @@ func (p *controlPeer) run(ctx context.Context, d *dialer, timeout time.Duration)
 			cancel()
 			if err != nil {
 				first.reply(controlFrame{}, false)
-				p.failQueued() // they would meet the same
+				p.failQueued() // dialing would fail for the queued requests, too
 				continue
 			}
 			newControlSession(conn, timeout).run(ctx, first, p.queue)
@@ -171,10 +173,10 @@ func (p *controlPeer) failQueued() {
 
 // controlSession is one connection with the requests that wait for replies.
 //
-// A connection can die without an error, if the peer's address is gone or a middlebox has forgotten
-// the connection: small frames still fit into the kernel's buffer. So a session that owes replies
-// and receives none for as long as timeout is closed, and the next request dials again. A living
-// peer answers sooner (see controlTimeout).
+// A connection can die without any error if the peer's address has disappeared or a middlebox has
+// dropped its state, because small frames still fit into the kernel's send buffer. A session is
+// therefore closed if it has unanswered requests and receives no reply for the duration of timeout.
+// The next request dials again. A live peer always answers sooner (see controlTimeout).
 type controlSession struct {
 	conn    net.Conn
 	timeout time.Duration
@@ -187,10 +189,10 @@ type controlSession struct {
 	ended chan struct{} // closed when the reader has ended
 }
 
-// controlTimeout is twice the longest time that a living peer takes for a reply (see serveConn).
-// Together with controlDialTimeout it limits how long reads miss a voter whose connection died. A
-// paused peer costs one dial at a time, of controlDialTimeout at most, and only while there are
-// requests for it.
+// controlTimeout is twice the longest time that a live peer takes to reply (see serveConn).
+// Together with controlDialTimeout, it limits how long reads must do without a voter whose
+// connection has died. For a paused peer, only one dial runs at a time; it takes at most
+// controlDialTimeout, and happens only while there are requests for that peer.
 func controlTimeout(t Tuning) time.Duration { return 2 * t.ConfirmTimeout }
 
 func newControlSession(conn net.Conn, timeout time.Duration) *controlSession {
@@ -214,7 +216,7 @@ func (s *controlSession) run(ctx context.Context, first controlRequest, queue <-
 		r.frame.id = id
 		_, err := w.Write(r.frame.append(buffer[:0]))
 		if err == nil && len(queue) == 0 {
-			// fails only on a closed connection
+			// Setting the deadline fails only on a closed connection, which Flush reports.
 			_ = s.conn.SetWriteDeadline(time.Now().Add(controlDialTimeout))
 			err = w.Flush()
 		}
@@ -248,14 +250,14 @@ func (s *controlSession) register(reply controlReplyTo) (uint64, bool) {
 	return s.mu.next, true
 }
 
-// expect sets the deadline of the next reply; the zero time: none is due. The caller holds mu, so
-// that the deadline fits pending.
+// expect sets the deadline for the next reply. The zero time means that no reply is expected. The
+// caller must hold mu, so that the deadline stays consistent with the pending requests.
 func (s *controlSession) expect(by time.Time) {
 	_ = s.conn.SetReadDeadline(by) // fails only on a closed connection
 }
 
-// answered removes a request that has its reply, and returns the receiver; nil if the request is
-// unknown.
+// answered removes the request with this id from the pending requests and returns its callback, or
+// nil if the request is unknown.
 func (s *controlSession) answered(id uint64) controlReplyTo {
 	s.mu.Lock()
 	defer s.mu.Unlock()

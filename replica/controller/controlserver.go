@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
-// controlPending is how many requests of one member may wait for a round or a log entry. A member
-// sends one for many readers, so few are needed.
+// controlPending limits how many requests from one member may wait for a ReadIndex round or a log
+// entry. The limit can be low because a member sends one request on behalf of many readers.
 const controlPending = 64
 
 // controlServer answers the control requests of the other members.
@@ -27,7 +27,7 @@ type controlServer struct {
 	slowLeader *slowLeaderCheck
 }
 
-// serve ends with the listener.
+// serve accepts control connections until the listener is closed.
 func (s *controlServer) serve(listener net.Listener) {
 	var sessions sync.WaitGroup
 	defer sessions.Wait()
@@ -54,7 +54,7 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 		write.Lock()
 		defer write.Unlock()
 		var buffer [controlFrameBytes]byte
-		// fails only on a closed connection
+		// Setting the deadline fails only on a closed connection, which Write reports.
 		_ = conn.SetWriteDeadline(time.Now().Add(controlDialTimeout))
 		if _, err := conn.Write(f.append(buffer[:0])); err != nil {
 			conn.Close()
@@ -64,7 +64,8 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 	replyLater := func(answer func(context.Context) controlFrame) {
 		tokens <- struct{}{}
 		waiting.Go(func() {
-			// The member waits no longer, and closes a connection that is silent for twice as long.
+			// The member gives up after ConfirmTimeout, and it closes a connection that stays
+			// silent for twice that long. So always reply within ConfirmTimeout.
 			ctx, cancel := context.WithTimeout(ctx, s.cfg.Tuning.ConfirmTimeout)
 			defer cancel()
 			reply(answer(ctx))
@@ -79,7 +80,7 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 			return
 		}
 		if f.kind&controlReply != 0 {
-			return // nobody has asked for it on this connection
+			return // a protocol error: this side of the connection never sends requests
 		}
 		if now, later := s.answer(f, raft.ServerID(conn.Peer.Node)); later != nil {
 			replyLater(later)
@@ -89,7 +90,8 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 	}
 }
 
-// answer returns the reply to a request, or a function that waits for it.
+// answer handles a request. It returns either the reply, or, if the reply requires waiting, a
+// function that waits and then returns it.
 func (s *controlServer) answer(f controlFrame, from raft.ServerID) (now controlFrame, later func(context.Context) controlFrame) {
 	switch f.kind {
 	case controlConfirm:
@@ -109,8 +111,9 @@ func (s *controlServer) answer(f controlFrame, from raft.ServerID) (now controlF
 	return now, func(ctx context.Context) controlFrame { return s.answerReadIndex(ctx, f, from) }
 }
 
-// answerConfirm says whether this voter is in exactly the given term. A voter stores a term before
-// it votes in it. So once a later leader was elected, no majority answers yes any more.
+// answerConfirm says whether this voter is in exactly the given term. A voter stores a new term
+// before it votes in that term. So once a later leader has been elected, no majority can answer yes
+// for the old term.
 func (s *controlServer) answerConfirm(f controlFrame) controlFrame {
 	out := controlFrame{kind: controlConfirm | controlReply, id: f.id}
 	if r := s.guard.Raft(); r != nil {
@@ -122,7 +125,7 @@ func (s *controlServer) answerConfirm(f controlFrame) controlFrame {
 	return out
 }
 
-// answerStatus says whether this node could lead.
+// answerStatus says whether this replica is fit to lead.
 func (s *controlServer) answerStatus(f controlFrame) controlFrame {
 	out := controlFrame{kind: controlStatus | controlReply, id: f.id}
 	if r := s.guard.Raft(); r != nil {
@@ -134,7 +137,8 @@ func (s *controlServer) answerStatus(f controlFrame) controlFrame {
 	return out
 }
 
-// answerTick writes an entry with the leader's time.
+// answerTick has the leader write a log entry with its current time, and says whether that
+// succeeded.
 func (s *controlServer) answerTick(ctx context.Context, f controlFrame) controlFrame {
 	out := controlFrame{kind: controlTick | controlReply, id: f.id}
 	if s.role.leading() && s.expiry.awaitTick(ctx, time.Time{}) == nil {
@@ -143,8 +147,9 @@ func (s *controlServer) answerTick(ctx context.Context, f controlFrame) controlF
 	return out
 }
 
-// answerReadIndex runs a round for the reads of another replica (W6). One that was removed is
-// refused: it would wait for entries that it never gets.
+// answerReadIndex runs a ReadIndex round on behalf of another replica (rule W6). It refuses a
+// replica that was removed from the shard, because that replica would wait for entries that it will
+// never get.
 func (s *controlServer) answerReadIndex(ctx context.Context, f controlFrame, follower raft.ServerID) controlFrame {
 	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
 	point, err := s.readIndex.leaderReads.wait(ctx)

@@ -6,38 +6,48 @@ import (
 	"io"
 )
 
-// controlKind is the kind of a control message. These messages have a connection of their own, so
-// that a read never waits behind a large log entry. Requests are answered in any order.
+// controlKind is the kind of a control message. Replicas exchange control messages on a connection
+// separate from Raft's, so that a read never waits behind a large log entry. Requests may be
+// answered in any order.
 type controlKind byte
 
 const (
-	// Are you in this term? The reply has the replier's term.
+	// controlConfirm asks whether the receiver is in the given term. The reply carries the
+	// receiver's term.
 	controlConfirm controlKind = 1
-	// Which index must a linearizable read wait for? The request has the sender's term, and the
-	// index of the configuration that it has applied; or no term, if the leader is to find the
-	// majority. With controlYes and controlWitness the reply has its term and commit index.
+	// controlReadIndex asks the leader which index a linearizable read must wait for. If the sender
+	// collects the majority itself, the request carries the sender's term and the index of the
+	// configuration that it has applied. A request with term 0 asks the leader to collect the
+	// majority. A reply of controlYes or controlWitness carries the leader's term and commit index.
 	controlReadIndex controlKind = 2
-	// Could you lead? The reply has the replier's term and the index of its last log entry.
+	// controlStatus asks whether the receiver is fit to lead. The reply carries the receiver's term
+	// and the index of its last log entry.
 	controlStatus controlKind = 3
-	// How is the link of this term's leader? The answer is from linkGood to linkRefused. With
-	// linkRefused the reply has the index of the last log entry.
+	// controlLeaderLink asks how the receiver rates the network link of the given term's leader.
+	// The answer is one of linkGood to linkRefused. A reply of linkRefused also carries the index
+	// of the receiver's last log entry.
 	controlLeaderLink controlKind = 4
-	// Send this back. Request and reply are followed by index bytes of padding, probeBytes at most.
+	// controlProbe measures a link: the receiver sends the frame back. Both request and reply are
+	// followed by padding, whose size in bytes is in the index field and is at most probeBytes.
 	controlProbe controlKind = 5
-	// Write a log entry with your time: see ReadOptions.AfterTick. "Yes" when it is applied.
+	// controlTick asks the leader to write a log entry with its current time (see
+	// ReadOptions.AfterTick). The leader answers controlYes once the entry is applied.
 	controlTick controlKind = 6
-	// set in a reply, together with the kind of its request
+	// controlReply is a bit that marks a reply. The other bits are the kind of the request.
 	controlReply controlKind = 0x80
 )
 
-// Answers. Any other number than controlYes means "no".
+// Values of controlFrame.answer. Unless a kind defines further answers, every value other than
+// controlYes means "no".
 const (
 	controlYes = 1
-	// to controlReadIndex: the replier sends no entries to the replica that has asked. It does not
-	// lead, or that replica was removed.
+	// controlNoFollower answers controlReadIndex if the receiver does not replicate to the sender,
+	// either because the receiver is not the leader or because the sender was removed from the
+	// shard.
 	controlNoFollower = 2
-	// to controlReadIndex: the leader has the term and the voters of the request, and has asked
-	// nobody. The index counts only when the sender has found a majority.
+	// controlWitness answers controlReadIndex if the leader has the same term and voters as the
+	// sender. The leader has not asked any other voter, so the sender may use the index only after
+	// it has collected a majority itself.
 	controlWitness = 3
 )
 
@@ -48,8 +58,8 @@ const (
 //	answer, term, index      8 bytes each
 type controlFrame struct {
 	kind   controlKind
-	id     uint64 // chosen by the sender of the request; its reply has the same
-	answer uint64 // of a reply: controlYes or not
+	id     uint64 // chosen by the sender of the request, and repeated in the reply
+	answer uint64 // set in replies only, for example to controlYes
 	term   uint64
 	index  uint64
 }
@@ -71,7 +81,7 @@ func (f controlFrame) append(dst []byte) []byte {
 	return append(dst, make([]byte, f.padding())...)
 }
 
-// padding is how many bytes without a meaning follow the frame.
+// padding returns how many filler bytes follow the frame.
 func (f controlFrame) padding() uint64 {
 	if f.kind&^controlReply == controlProbe {
 		return f.index

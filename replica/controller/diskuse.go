@@ -11,39 +11,42 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// diskUse keeps disk use in proportion to the data.
-// docs/configuration.md has the limit.
+// diskUse keeps a replica's disk usage proportional to the size of its data, by taking snapshots
+// and shrinking the log. docs/configuration.md states the resulting limit.
 type diskUse struct {
 	*env
 	fsm      *fsm
-	busy     atomic.Bool // a snapshot is being taken, or the log file copied
-	copiedAt uint64      // bytes that had ever been logged when the log file was last copied
-	// after a snapshot that has failed; guarded by busy
+	busy     atomic.Bool // a snapshot is being taken, or the log file is being copied
+	copiedAt uint64      // the total number of bytes written to the log when its file was last copied
+	// The backoff after a failed snapshot. Both fields are guarded by busy.
 	pause     time.Duration
 	notBefore time.Time
 }
 
-// SnapshotTimeout is longer than the snapshot of any shard takes. Who gives up earlier would ask
-// for a second one while the first is still written.
+// SnapshotTimeout is longer than it takes to write a snapshot of any shard. A caller that gave up
+// earlier would request a second snapshot while the first is still being written.
 const SnapshotTimeout = time.Hour
 
-// logBounds returns after how many bytes of log a snapshot is due, and how many bytes stay in the
-// log behind it: as much as there is data, and half of that. With more log than data, a follower
-// that fell behind would be faster with a snapshot. Data counts as LogLeastBytes at least.
+// logBounds returns two sizes in bytes. due is how much new log triggers a snapshot: at most the
+// size of the data. trailing is how much log is kept after a snapshot: at most half the size of the
+// data. Keeping more log than data would be pointless, because a lagging follower would catch up
+// faster from a snapshot. Small data is counted as LogLeastBytes.
 func (u *diskUse) logBounds() (due, trailing uint64) {
 	t := &u.cfg.Tuning
 	data := max(u.fsm.view().Bytes(), t.LogLeastBytes)
 	return min(u.scaled(t.SnapshotBytes), data), min(t.TrailingBytes, data/2)
 }
 
-// largeShardBytes is the unit of data: a distance is multiplied by the number of full units.
+// largeShardBytes is the unit for scaleByData: the distance between snapshots is multiplied by the
+// number of times that the data contains this size.
 const largeShardBytes = 256 << 20
 
-// scaled returns a distance between snapshots for the size of this shard.
+// scaled adjusts a distance between snapshots, in entries or bytes, to the size of this shard.
 func (u *diskUse) scaled(distance uint64) uint64 { return scaleByData(distance, u.fsm.view().Bytes()) }
 
-// scaleByData lets a distance grow in proportion to large data. A snapshot writes all data, so
-// otherwise a shard of ten times the size would write ten times as much for each put.
+// scaleByData increases the distance between snapshots in proportion to the size of a large shard.
+// A snapshot writes all data, so with a fixed distance a shard of ten times the size would write
+// ten times as many bytes per put.
 func scaleByData(distance, dataBytes uint64) uint64 {
 	factor := max(1, dataBytes/largeShardBytes)
 	return min(distance, math.MaxUint64/factor) * factor
@@ -52,9 +55,10 @@ func scaleByData(distance, dataBytes uint64) uint64 {
 // scaleSnapshotThreshold tells raft after how many entries a snapshot is due.
 func (u *diskUse) scaleSnapshotThreshold() {
 	r, entries := u.guard.Raft(), u.scaled(u.cfg.Tuning.SnapshotThreshold)
-	// Guard G23, repeated snapshot: raft subtracts the index of the snapshot from the last one of
-	// the log, without a sign. After a snapshot was installed the difference is huge, until the
-	// next entry comes.
+	// Guard G23, repeated snapshot: to count the new entries, raft subtracts the snapshot's index
+	// from the log's last index, using unsigned numbers. After a snapshot from the leader was
+	// installed, the log ends before the snapshot, so the difference wraps around until the next
+	// entry arrives.
 	if u.stores.Log.Stored() < u.fsm.snapshots.index.Load() {
 		entries = math.MaxUint64
 	}
@@ -63,25 +67,28 @@ func (u *diskUse) scaleSnapshotThreshold() {
 	}
 }
 
-// bound takes a snapshot when one is due by the size of the log, and frees disk space. Raft
-// itself only counts entries, and only every SnapshotInterval.
+// bound takes a snapshot if the log has grown large enough, and frees disk space. Raft's own
+// trigger is not sufficient, because it counts entries rather than bytes and checks only once per
+// SnapshotInterval.
 func (u *diskUse) bound() {
 	u.scaleSnapshotThreshold()
 	due, _ := u.logBounds()
 	logged := u.stores.Log.Size.Between(u.fsm.snapshots.index.Load(), u.fsm.view().Index())
-	// A pause is the cheapest time for a snapshot, and a restart is faster with it.
+	// Take the snapshot early if writes have paused. It is cheapest then, and it speeds up the next
+	// restart.
 	isEarly := logged >= due/2 && u.life.caughtUp.Load() && !u.fsm.isBusy()
 	isDue := logged >= due || isEarly
-	// before it has caught up the node does not know the size of the data
+	// Free no space before the replica has caught up, because until then it does not know the size
+	// of the data.
 	hasFreed := u.fsm.snapshots.freed.Load() && u.life.caughtUp.Load()
 	if !isDue && !hasFreed || !u.busy.CompareAndSwap(false, true) {
 		return
 	}
-	u.life.tasks.Go(func() { // Close waits for all: the caller is one of them
+	u.life.tasks.Go(func() { // safe during Close, because the calling goroutine is itself one of the tasks
 		defer u.busy.Store(false)
-		if isEarly { // while writes go on, they would map the pages again
+		if isEarly { // release pages only while idle, because writes would map them again immediately
 			u.stores.ReleasePages()
-			defer u.stores.ReleasePages() // deleting entries reads them
+			defer u.stores.ReleasePages() // and again afterwards, because deleting log entries maps their pages
 		}
 		if isDue {
 			u.takeDueSnapshot()
@@ -92,7 +99,8 @@ func (u *diskUse) bound() {
 	})
 }
 
-// takeDueSnapshot waits longer after each failure: an attempt may fill the disk for a moment.
+// takeDueSnapshot takes a snapshot. It backs off after each failure, because every attempt may fill
+// the disk for a moment.
 func (u *diskUse) takeDueSnapshot() {
 	if time.Now().Before(u.notBefore) {
 		return
@@ -102,7 +110,7 @@ func (u *diskUse) takeDueSnapshot() {
 	if _, err := u.takeSnapshot(ctx); err != nil {
 		u.pause = min(max(2*u.pause, u.cfg.pollInterval()), time.Minute)
 		u.notBefore = time.Now().Add(u.pause)
-		u.log.Debug("snapshot by log size not taken", "error", err, "again_in", u.pause)
+		u.log.Debug("the log is large enough for a snapshot, but taking the snapshot failed", "error", err, "again_in", u.pause)
 		return
 	}
 	u.pause = 0
@@ -131,9 +139,11 @@ func (u *diskUse) freeDiskSpace() {
 	}
 }
 
-// logFileIsLarge reports whether the log file should be copied: it has three times the size that
-// the log may need (bbolt itself takes up to twice that), and since the last copy more was written
-// than there is to copy. Entries that are about to be deleted are not worth a copy.
+// logFileIsLarge reports whether the log file should be replaced by a compacted copy. Two
+// conditions must hold: the file is more than three times as large as the log can get (bbolt itself
+// needs up to twice the size), and at least as many bytes were written since the last copy as would
+// have to be copied now. It reports false while old entries are being deleted, because copying them
+// would be wasted work.
 func (u *diskUse) logFileIsLarge() (size int64, isLarge bool) {
 	if u.stores.Log.IsShortening() {
 		return 0, false
@@ -147,8 +157,8 @@ func (u *diskUse) logFileIsLarge() (size int64, isLarge bool) {
 	return size, err == nil && u.stores.Log.Size.Written()-u.copiedAt >= u.stores.Log.Size.Since(first)
 }
 
-// limitTrailing lowers raft's TrailingLogs, which counts entries, to the number that fits into the
-// bytes that may stay behind a snapshot. It never raises it above the flag.
+// limitTrailing converts the byte limit for the log that is kept after a snapshot into a number of
+// entries, and sets raft's TrailingLogs to that number. The value never exceeds --trailing-logs.
 func (u *diskUse) limitTrailing(r *raft.Raft) {
 	_, trailing := u.logBounds()
 	entries := u.stores.Log.Size.Newest(trailing, u.fsm.snapshots.index.Load())
@@ -171,7 +181,7 @@ func (u *diskUse) takeSnapshot(ctx context.Context) (uint64, error) {
 	if err := u.guard.Await(future, timeout); err != nil && err != raft.ErrNothingNewToSnapshot {
 		return 0, newError(wire.CodeConflict, "no snapshot could be taken: "+err.Error())
 	}
-	index, err := u.stores.Snapshots.NewestDurable() // a later one may be arriving from the leader
+	index, err := u.stores.Snapshots.NewestDurable() // not Newest: a later snapshot may still be arriving from the leader
 	if err != nil {
 		return 0, newError(wire.CodeInternal, "snapshots cannot be listed: "+err.Error())
 	}

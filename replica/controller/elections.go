@@ -19,9 +19,10 @@ type elections struct {
 }
 
 const (
-	// how long LeadFirst tries: then raft's own timeouts decide
+	// leadFirstTime is how long LeadFirst keeps trying before it leaves the election to raft's own
+	// timeouts.
 	leadFirstTime  = 10 * time.Second
-	leadFirstPause = 10 * time.Millisecond // between two looks at who is up
+	leadFirstPause = 10 * time.Millisecond // the pause between two checks of whether a majority is up
 )
 
 func (e *elections) leadFirst() {
@@ -39,8 +40,9 @@ func (e *elections) leadFirst() {
 	}
 }
 
-// call gives raft the message by which a leader tells a follower to take over. It waits
-// until somebody leads, or for a short time.
+// call starts an election by giving raft a TimeoutNow message, which a leader normally sends to
+// make a follower take over. It then waits until there is a leader, for at most one election
+// timeout.
 func (e *elections) call(ctx context.Context, instance *raftguard.Instance) {
 	if instance.Raft().State() != raft.Follower || !instance.Deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: raftguard.Header(e.cfg.ID)}) {
 		return
@@ -50,23 +52,25 @@ func (e *elections) call(ctx context.Context, instance *raftguard.Instance) {
 	e.role.awaitLeader(ctx, "")
 }
 
-// Raft checks for a silent leader only when a timer fires that is drawn anew each time, between one
-// and two heartbeat timeouts. So it finds out between one and three timeouts after the last
-// message. And a follower that has not found out yet refuses its vote to one that has, so an
-// election waits for the slower of two followers: 2.06 timeouts in the median.
+// Raft checks for a silent leader only when a timer fires, and sets that timer to a random duration
+// between one and two heartbeat timeouts. It therefore notices a dead leader between one and three
+// timeouts after the last message. Moreover, a follower that has not noticed yet refuses to vote,
+// so an election has to wait for the slower of two followers. The median delay is 2.06 timeouts.
 //
-// The functions here make each follower check as soon as --heartbeat-timeout is over. They only
-// trigger raft's own check, which decides by raft's own clock. If a follower is wrong about the
-// leader, it asks for pre-votes, which the others refuse.
+// The functions below make each follower check as soon as --heartbeat-timeout has passed. They only
+// trigger raft's own check; raft still decides by its own clock. If a follower wrongly believes
+// that the leader is dead, it merely asks for pre-votes, which the other replicas refuse.
 
-// timeoutNudge is added to the heartbeat timeout in raft's configuration. Lowering the timeout
-// triggers the check, and raft accepts no timeout below the leader lease.
+// timeoutNudge is added to the heartbeat timeout in raft's configuration, so that
+// checkLeaderTimeout can briefly lower the timeout, which triggers raft's check. Without this
+// margin the lowered timeout could be shorter than the leader lease, and raft would reject it.
 const timeoutNudge = time.Nanosecond
 
-// staggerDivisor sets how much longer each replica waits than the one before it: the heartbeat
-// timeout divided by this. Two candidates of the same moment win each other's pre-vote and lose
-// each other's vote, and try again one to two election timeouts later. A pre-vote over a new
-// connection and a vote on a busy disk were seen to take more than a tenth of a second together.
+// staggerDivisor spreads out the replicas' elections: each replica waits
+// HeartbeatTimeout/staggerDivisor longer than the previous one. Two replicas that became candidates
+// at the same moment would grant each other's pre-vote but refuse each other's vote, and would
+// retry only one to two election timeouts later. The step must be long enough for a pre-vote over a
+// new connection plus a vote on a busy disk, which we have seen take more than 100 ms.
 const staggerDivisor = 4
 
 // leaderTimeoutLoop triggers an election soon after the leader has stopped sending. It runs
@@ -75,7 +79,8 @@ func (e *elections) leaderTimeoutLoop() {
 	e.lookForLeaderAfterRestart()
 	timeout := e.cfg.Tuning.HeartbeatTimeout
 	for {
-		// without a leader, or as the leader, it takes at least this long until one can be missed
+		// If this replica is the leader or knows no leader, it cannot miss a leader for at least a
+		// full timeout.
 		again := timeout
 		if r := e.guard.Raft(); r != nil && hasLeader(r) {
 			if left := e.leaderTimeout() + timeoutNudge - time.Since(r.LastContact()); left > 0 {
@@ -90,15 +95,16 @@ func (e *elections) leaderTimeoutLoop() {
 	}
 }
 
-// lookForLeaderAfterRestart shortens the wait for an election after all replicas were down. Raft
-// alone waits for one to two heartbeat timeouts. If the others have a leader, they refuse the
-// pre-vote. It returns after one heartbeat timeout at the latest.
+// lookForLeaderAfterRestart starts an election early after all replicas were down. Raft alone would
+// wait for one to two heartbeat timeouts. If the other replicas do have a leader, no harm is done,
+// because they refuse the pre-vote. The function returns within one heartbeat timeout.
 func (e *elections) lookForLeaderAfterRestart() {
 	r := e.guard.Raft()
 	if r == nil || r.CurrentTerm() <= 1 { // a new shard: see LeadFirst
 		return
 	}
-	// In each shard another replica is the first, so that one node does not lead them all.
+	// Rotate the order by the shard number, so that one node does not become the leader of every
+	// shard.
 	all := slices.Sorted(slices.Values(raftguard.Voters(e.role.servers())))
 	rank := slices.Index(all, e.cfg.ID)
 	if rank < 0 {
@@ -119,7 +125,8 @@ func (e *elections) lookForLeaderAfterRestart() {
 	}
 }
 
-// leaderTimeout is how long this replica waits for its leader: longer than the voters before it.
+// leaderTimeout returns how long this replica waits for a silent leader. The time grows with the
+// replica's position among the sorted voters: see staggerDivisor.
 func (e *elections) leaderTimeout() time.Duration {
 	rank := slices.Index(slices.Sorted(slices.Values(raftguard.Voters(e.role.servers()))), e.cfg.ID)
 	timeout := e.cfg.Tuning.HeartbeatTimeout

@@ -29,23 +29,24 @@ type env struct {
 	guard     *raftguard.Handle
 }
 
-// lifecycle is where a replica is between its start and its end.
+// lifecycle tracks the state of a replica from its start to its shutdown.
 type lifecycle struct {
 	log *slog.Logger
-	// since the start it has once applied everything that was committed at some later moment
+	// caughtUp is set once the replica has applied everything that was committed at some moment
+	// after its start. It is never cleared.
 	caughtUp atomic.Bool
-	draining atomic.Bool    // not ready any more, still serving
+	draining atomic.Bool    // the replica reports that it is not ready, but still serves requests
 	closing  atomic.Bool    // writes are refused
 	tasks    sync.WaitGroup // the goroutines that Close waits for
 	failure  atomic.Pointer[error]
 	fatal    chan error
 }
 
-// fail stores the first fatal error. The node answers no more requests from then on, and its owner
-// ends it.
+// fail records the first fatal error. From then on the replica answers no more requests, and the
+// receiver of Controller.Fatal stops the node.
 func (l *lifecycle) fail(err error) {
 	if l.failure.CompareAndSwap(nil, &err) {
-		l.log.Error("this node can't go on", "error", err)
+		l.log.Error("this node cannot continue", "error", err)
 		l.fatal <- err
 	}
 }
@@ -57,7 +58,7 @@ func (l *lifecycle) failed() error {
 	return nil
 }
 
-// Error is how an operation fails.
+// Error is the error type of the controller's operations.
 type Error = wire.Error
 
 func newError(code wire.Code, detail string) *Error { return &Error{Code: code, Detail: detail} }

@@ -23,14 +23,14 @@ type applyResponse struct {
 	err         error
 }
 
-// fsm connects raft and the state machine. It implements raft.BatchingFSM, so that it also gets
-// configuration entries: they raise the applied index, too, and a read may wait for that. One
-// goroutine of raft calls the methods of that interface.
+// fsm connects raft to the state machine. It implements raft.BatchingFSM so that it also receives
+// configuration entries. These entries advance the applied index too, and a read may be waiting for
+// that index. Raft calls the methods of that interface from a single goroutine.
 type fsm struct {
 	*env
 	machine *store.StateMachine
 	changed await.Broadcast // fires after each published view
-	// nanoseconds since the start: when the last entries were applied; see ExpiresIn
+	// appliedAt is when entries were last applied, in nanoseconds since env.started. See ExpiresIn.
 	appliedAt atomic.Int64
 	stopwatch stopwatch
 	alarm     expiryAlarm
@@ -46,7 +46,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	for i, l := range logs {
 		responses[i] = f.apply(l)
 	}
-	// one view for all entries that were committed together, before any of them is answered
+	// Publish one view for all entries of the batch, before any of their writes is answered.
 	splits := f.machine.View().SplitSnapshots()
 	f.appliedAt.Store(int64(time.Since(f.started)))
 	f.machine.Publish()
@@ -66,7 +66,8 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 func (f *fsm) apply(l *raft.Log) applyResponse {
 	response := applyResponse{index: l.Index, term: l.Term, err: f.life.failed()}
 	if response.err != nil {
-		// after an entry that failed, later ones must not be applied, nor raise the applied index
+		// Once an entry has failed, later entries must neither be applied nor advance the applied
+		// index.
 		return response
 	}
 	switch l.Type {
@@ -86,7 +87,8 @@ func (f *fsm) apply(l *raft.Log) applyResponse {
 	return response
 }
 
-// Snapshot implements raft.FSM: O(1), the view is immutable.
+// Snapshot implements raft.FSM. It takes constant time, because a view is immutable and need not be
+// copied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.life.failed(); err != nil {
 		return nil, err
@@ -94,8 +96,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return f.order.Guard(fsmSnapshot{&f.snapshots, f.isBusy, f.machine.View()}), nil
 }
 
-// Restore implements raft.FSM. The state machine builds the new state aside before it replaces the
-// old one (guard G6, partial restore), and ignores a snapshot that is older than what it has
+// Restore implements raft.FSM. The state machine builds the complete new state before it replaces
+// the old state (guard G6, partial restore). It ignores a snapshot that is older than what it has
 // applied (guard G5, late snapshot).
 func (f *fsm) Restore(content io.ReadCloser) error {
 	defer content.Close()
@@ -103,8 +105,9 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	f.restoring.Store(true)
 	defer f.restoring.Store(false)
 	before, splits := f.machine.View().Index(), f.machine.View().SplitSnapshots()
-	// The snapshot has a later time than the last entry that was applied. Readers see it before
-	// Restore returns, which may take long: so the count begins anew before and after.
+	// The snapshot's clock is ahead of the last applied entry, so the time since that entry must
+	// not be added to it. Reset appliedAt both before and after the restore, because the restore
+	// may take long and readers see the new state before it returns.
 	f.appliedAt.Store(int64(time.Since(f.started)))
 	if err := f.machine.Restore(f.paceFirstSnapshot(f.guard.Raft(), content)); err != nil {
 		return err
@@ -134,7 +137,7 @@ func (f *fsm) CheckSnapshot(content io.Reader, lastIndex uint64) error {
 	switch {
 	case err != nil:
 		return err
-	case index < lastIndex: // it may be ahead, after raft was replaced (guard G8, stuck instance)
+	case index < lastIndex: // a higher index is possible after raft was replaced (guard G8, stuck instance)
 		return fmt.Errorf("the snapshot ends at entry %d, but its message says %d", index, lastIndex)
 	case theirs != nil && (!f.isOwn(*theirs) || known && own != *theirs):
 		return fmt.Errorf("the snapshot is of another shard: %+v", *theirs)
@@ -142,8 +145,8 @@ func (f *fsm) CheckSnapshot(content io.Reader, lastIndex uint64) error {
 	return nil
 }
 
-// checkIdentity fails the node if the shard was made as another one: the first Init in the log
-// decides.
+// checkIdentity fails the node if the shard's identity, which the first Init command in the log has
+// fixed, differs from this replica's configuration.
 func (f *fsm) checkIdentity(v *store.View) {
 	id, ok := v.Identity()
 	if !ok || f.isOwn(id) {
@@ -183,7 +186,8 @@ func (f *fsm) sinceApplied() time.Duration {
 	return time.Since(f.started) - time.Duration(f.appliedAt.Load())
 }
 
-// noteSplits tells the node when the split snapshots have changed since the view that had these.
+// noteSplits calls Config.SplitsChanged if the split snapshots of the current view differ from
+// before.
 func (f *fsm) noteSplits(before []*store.SplitSnapshot) {
 	after := f.machine.View().SplitSnapshots()
 	same := len(before) == len(after) && (len(after) == 0 || &before[0] == &after[0])
@@ -201,7 +205,7 @@ type fsmSnapshot struct {
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.view.WriteSnapshot(&pacedWriter{sink, pacer{s.isBusy, time.Now()}}); err != nil {
-		_ = sink.Cancel() // the first error is the one to tell
+		_ = sink.Cancel() // report the write error, not the error of Cancel
 		return err
 	}
 	if err := sink.Close(); err != nil {
@@ -216,12 +220,12 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (fsmSnapshot) Release() {}
 
-// snapshotMarks is what diskUse and the metrics need to know of stored snapshots.
+// snapshotMarks is what diskUse and the metrics need to know about stored snapshots.
 type snapshotMarks struct {
-	index     highwater.Mark            // at which the newest finished one ends
-	writtenAt atomic.Pointer[time.Time] // of the newest one that this replica has taken
-	// a snapshot was stored, or the beginning of the log deleted, since diskUse last freed space;
-	// also true at the start
+	index     highwater.Mark            // the last log index of the newest complete snapshot
+	writtenAt atomic.Pointer[time.Time] // when this replica last took a snapshot of its own
+	// freed is true if there may be disk space to free: a snapshot was stored, or old log entries
+	// were deleted, since diskUse last freed space. It is also true at startup.
 	freed atomic.Bool
 }
 
@@ -231,7 +235,8 @@ func (m *snapshotMarks) note(index uint64) {
 	m.freed.Store(true)
 }
 
-// age is in seconds; -1 without a snapshot.
+// age returns the seconds since this replica last took a snapshot, or -1 if it has taken none since
+// its start.
 func (m *snapshotMarks) age() float64 {
 	if at := m.writtenAt.Load(); at != nil {
 		return time.Since(*at).Seconds()

@@ -18,8 +18,8 @@ type health struct {
 	mustCheckMapping atomic.Bool // a write has failed since run last called CheckMapping
 }
 
-// run looks after the disk and the size of the log, and repairs states of raft that do
-// not end by themselves.
+// run monitors the disk and the size of the log, and repairs a raft instance that is stuck. It
+// returns when the controller closes.
 func (h *health) run(supervisor *raftguard.Supervisor) {
 	for await.Sleep(h.ctx, h.disk.UntilNextThreshold(await.UntilBeat(h.cfg.pollInterval()))) {
 		h.disk.Probe(h.cfg.Tuning.DiskProbeInterval)
@@ -28,7 +28,7 @@ func (h *health) run(supervisor *raftguard.Supervisor) {
 				h.life.fail(err)
 			}
 		}
-		if err := h.stores.Damage(); err != nil { // a write may have found it
+		if err := h.stores.Damage(); err != nil { // a write may have detected damage
 			h.life.fail(err)
 		}
 		switch h.disk.State() {
@@ -44,10 +44,12 @@ func (h *health) run(supervisor *raftguard.Supervisor) {
 	}
 }
 
-// diskFailed is called when a write of any replica fails on a disk that was ok before.
+// diskFailed is called when a write by any replica of the node fails on a disk that was healthy
+// until then.
 func (h *health) diskFailed(err error) {
 	h.log.Error("the disk refused a write: this replica gives up leadership and takes no writes until the disk has space", "error", err)
-	// before raft hears of the error and steps down: only a leader can do this
+	// Pick a successor now, before raft sees the error and steps down, because only a leader can do
+	// that.
 	h.successors.sendTimeoutNow()
 	h.mustCheckMapping.Store(true)
 }

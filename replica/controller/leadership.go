@@ -16,7 +16,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// leadership starts each term that this replica leads, and hands leadership over.
+// leadership initializes each term in which this replica is the leader, and transfers leadership to
+// other replicas.
 type leadership struct {
 	*env
 	role       *role
@@ -26,13 +27,13 @@ type leadership struct {
 	expiry     *expiry
 	peers      *controlPeers
 	successors *successors
-	// nanoseconds for which the slots of a shard that was made by a split took no writes, if this
-	// replica was its first leader
+	// handover is set only in the first leader of a shard that was created by a split. It is the
+	// time, in nanoseconds, for which the moved keys could not be written.
 	handover atomic.Int64
 }
 
-// run starts each term that this node leads. It looks at raft's state and term;
-// LeaderCh only wakes it early, since that channel drops all but the newest change.
+// run calls startTerm whenever this replica becomes the leader. It polls raft's state and term, and
+// uses LeaderCh only to wake up early, because that channel drops all but the newest change.
 func (l *leadership) run() {
 	for {
 		var changed <-chan bool
@@ -53,9 +54,9 @@ func (l *leadership) run() {
 	}
 }
 
-// startTerm prepares a new leader: it applies an entry of its own term, and in a new shard the Init
-// command. Until then it answers no reads, since the commit index of a new leader may be behind
-// what the old one has acknowledged.
+// startTerm prepares a new leader by applying an entry of its own term. In a new shard, that entry
+// also contains the Init command. Until then the leader answers no linearizable reads, because its
+// commit index may be lower than what the previous leader has acknowledged.
 func (l *leadership) startTerm(r *raft.Raft) {
 	term := r.CurrentTerm()
 	if r.State() != raft.Leader || l.role.readyTerm.Load() == term {
@@ -66,12 +67,12 @@ func (l *leadership) startTerm(r *raft.Raft) {
 		commands = append(commands, store.Command{Kind: store.CommandInit, Identity: &store.Identity{
 			Cluster: l.cfg.Cluster, Shard: l.cfg.Shard, ShardCount: l.cfg.ShardCount, SlotFunction: l.cfg.SlotFunction, IdempotencyBytes: l.cfg.IdempotencyBytes,
 		}})
-		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil { // in one entry: no table is ever without them
+		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil { // in the same entry as Init, so that the table never exists without its settings
 			commands = append(commands, store.Command{Kind: store.CommandInitSettings, Settings: l.cfg.FirstSettings})
 		}
 	}
 	commands = append(commands, store.Command{Kind: store.CommandTermStart, Node: l.cfg.Node})
-	isFirst := l.fromSplit && l.fsm.view().Index() == 1 // nothing but the first state is applied
+	isFirst := l.fromSplit && l.fsm.view().Index() == 1 // only the initial state from the split has been applied
 	entry := l.proposer.appendEntry(nil, store.Entry{Commands: commands})
 	future := r.ApplyLog(raftstore.WithCommitIndex(entry, l.fsm.view().Index()), l.cfg.Tuning.ElectionTimeout)
 	err := l.guard.Await(future, l.cfg.Tuning.ProposalTimeout)
@@ -86,7 +87,7 @@ func (l *leadership) startTerm(r *raft.Raft) {
 		if isFirst {
 			l.handover.Store(int64(time.Since(l.cfg.SplitAt)))
 		}
-		l.fsm.changed.Fire() // some wait to hear that it leads, see WaitLeader
+		l.fsm.changed.Fire() // wake the callers of WaitLeader
 		l.fsm.alarm.due.Send()
 		l.log.Info("leads the shard", "term", response.term, "index", response.index)
 	}
@@ -120,10 +121,11 @@ func (l *leadership) transfer(ctx context.Context, to string) error {
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return newError(wire.CodeConflict, fmt.Sprintf("leadership could not be handed to %s (%v): try again", to, err))
 	}
-	if err != nil { // the other may have been told to take over
+	if err != nil { // the successor may already have been told to take over
 		return newError(wire.CodeUnknownOutcome, fmt.Sprintf("leadership may or may not go to %s (%v): look at cluster status", to, err))
 	}
-	// This node has stepped down. In a moment it can name the next leader to the writes that wait.
+	// This node has stepped down. Keep the queued writes waiting a little longer, so that their
+	// refusal can name the new leader.
 	defer time.AfterFunc(l.cfg.Tuning.ElectionTimeout/10, resume).Stop()
 	if !l.role.awaitLeader(ctx, to) {
 		return newError(wire.CodeUnknownOutcome, fmt.Sprintf("node %s did not become leader in time, and still may: look at cluster status", to))
@@ -132,18 +134,19 @@ func (l *leadership) transfer(ctx context.Context, to string) error {
 	return nil
 }
 
-// chooseSuccessor returns the voter on the node to, if it is fit to lead; for "" the best voter.
+// chooseSuccessor returns the id of the voter on the node named to, or an error if that voter is
+// not fit to lead. If to is "", it returns the best voter.
 func (l *leadership) chooseSuccessor(ctx context.Context, r *raft.Raft, to string) (string, error) {
 	if to == "" {
 		return l.successors.best(ctx, r.CurrentTerm())
 	}
 	id := voterOn(r, to)
 	if id == "" {
-		return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is no voter of shard %s: name one of its members", to, l.shardText))
+		return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is not a voter of shard %s: name one of its members", to, l.shardText))
 	}
 	if !l.peers.canLead(ctx, id) {
-		// after two transfers to a node that does not answer, raft refuses all writes until it
-		// answers (hashicorp/raft#696)
+		// Do not even try: after two transfers to a node that does not answer, raft refuses all
+		// writes until that node answers (hashicorp/raft#696).
 		return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is not up or not fit to lead: look at cluster status", to))
 	}
 	if l.peers.newLinkProbe(id).isSlow(ctx) {
@@ -157,7 +160,7 @@ func (l *leadership) chooseSuccessor(ctx context.Context, r *raft.Raft, to strin
 func voterOn(r *raft.Raft, node string) (id string) {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if kv.NodeOf(string(s.ID)) == node && s.Suffrage == raft.Voter {
-			id = string(s.ID) // the last one: an earlier one has lost its disk, and is being replaced
+			id = string(s.ID) // take the last match: an earlier replica on this node has lost its disk and is being replaced
 		}
 	}
 	return id

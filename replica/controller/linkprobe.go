@@ -12,17 +12,19 @@ import (
 )
 
 const (
-	// probeBytes is the padding of the largest probe, and of its reply. It fits into TCP's first
-	// window (RFC 6928), so distance costs only one round trip.
+	// probeBytes is the padding of the largest probe and of its reply. It fits into TCP's initial
+	// congestion window (RFC 6928), so a probe takes only one round trip on a long but healthy
+	// link.
 	probeBytes = 12 << 10
-	// slowFactor is how many times longer a slow link takes than those of a majority.
+	// slowFactor is how many times longer than on the links of a majority a probe must take for a
+	// link to count as slow.
 	slowFactor = 4
 )
 
 // linkProbe compares the link to one voter with the links to the others. See SLOWLINKS.md.
 type linkProbe struct {
 	suspect *controlPeer
-	others  []*controlPeer // the voters without the suspect and this replica
+	others  []*controlPeer // all voters except the suspect and this replica
 	timeout time.Duration  // the heartbeat timeout
 }
 
@@ -41,16 +43,17 @@ func answersAtLeast(least uint64) agreement {
 	return func(_ string, reply controlFrame) bool { return reply.answer >= least }
 }
 
-// pollMajority reports whether this replica and the others that agree promptly are a majority of
-// all voters.
+// pollMajority sends a request to the other voters. It reports whether those that agree within
+// promptTime, together with this replica, are a majority of all voters.
 func (p linkProbe) pollMajority(ctx context.Context, request controlFrame, agrees agreement) bool {
 	ctx, cancel := context.WithTimeout(ctx, promptTime(p.timeout))
 	defer cancel()
 	return poll(ctx, p.others, (len(p.others)+2)/2, request, agrees)
 }
 
-// limit returns the time from which on a probe of the suspect is slow. It reports false if no
-// majority has good links. The probes grow step by step, so that they do not fill slow links.
+// limit measures the links to the other voters, and returns the round-trip time above which a probe
+// of the suspect counts as slow. ok is false if no majority has good links. The probes start small
+// and double in size, so that they do not congest slow links.
 func (p linkProbe) limit(ctx context.Context) (limit time.Duration, ok bool) {
 	var took time.Duration
 	for size := uint64(probeBytes / 8); size <= probeBytes; size *= 2 {
@@ -77,14 +80,14 @@ func (p linkProbe) staysSlow(ctx context.Context, limit, period time.Duration) b
 	return ctx.Err() == nil
 }
 
-// isSlow compares the links once.
+// isSlow compares the links once, and reports whether the suspect's link is slow.
 func (p linkProbe) isSlow(ctx context.Context) bool {
 	limit, ok := p.limit(ctx)
 	return ok && p.staysSlow(ctx, limit, limit)
 }
 
-// How long a member with a slow link is avoided as a leader. The time doubles when it is found slow
-// again: some links are slow only under the load of a leader.
+// These constants bound how long a member with a slow link is avoided as a leader. The time doubles
+// whenever the member is found slow again, because some links are slow only under a leader's load.
 const (
 	firstAvoidTime = time.Minute
 	lastAvoidTime  = 16 * time.Minute
@@ -122,7 +125,7 @@ func (s *slowMembers) has(id string) bool {
 	return time.Now().Before(s.byID[id].until)
 }
 
-// nodes returns the names of their nodes, sorted.
+// nodes returns the sorted node names of the members that are currently avoided.
 func (s *slowMembers) nodes() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

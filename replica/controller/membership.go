@@ -20,7 +20,7 @@ type membership struct {
 	role     *role
 	fsm      *fsm
 	proposer *proposer
-	changing sync.Mutex // held while a member or a split is proposed
+	changing sync.Mutex // held while a membership change or a split is proposed
 }
 
 func (m *membership) change(ctx context.Context, change kv.MemberAction, id string, configuration uint64) error {
@@ -28,8 +28,8 @@ func (m *membership) change(ctx context.Context, change kv.MemberAction, id stri
 	if r == nil || !m.role.leading() {
 		return m.role.misdirected()
 	}
-	if configuration == 0 { // raft would not compare it
-		return newError(wire.CodeConflict, "the change of a member must name the configuration that it was planned on")
+	if configuration == 0 { // with index 0, raft would skip its check of the configuration
+		return newError(wire.CodeConflict, "a membership change must name the configuration on which it is based")
 	}
 	timeout := m.cfg.Tuning.ProposalTimeout
 	m.changing.Lock()
@@ -53,8 +53,8 @@ func (m *membership) change(ctx context.Context, change kv.MemberAction, id stri
 		return nil
 	case errors.Is(err, raft.ErrNotLeader):
 		return m.role.misdirected()
-	case strings.Contains(err.Error(), "configuration changed since"): // raft has no name for this error
-		return newError(wire.CodeConflict, "the members of shard "+m.shardText+" have changed since this was planned")
+	case strings.Contains(err.Error(), "configuration changed since"): // raft exports no variable for this error
+		return newError(wire.CodeConflict, "the members of shard "+m.shardText+" have changed since this membership change was planned")
 	}
 	return newError(wire.CodeUnknownOutcome, fmt.Sprintf("member %s of shard %s may or may not have changed: %v", id, m.shardText, err))
 }
@@ -71,33 +71,35 @@ func (m *membership) isDone(change kv.MemberAction, id string) bool {
 	return !slices.Contains(committed.Learners, id) && !slices.Contains(committed.Voters, id)
 }
 
-// checkChangeWithLog checks a removal again when the log is applied, as the log may have a split.
-// That takes a log entry. So the first check comes before it: a removal that has to wait is asked
-// for several times a second.
+// checkChangeWithLog is like checkChange, but it checks a removal a second time after the whole log
+// has been applied, because an unapplied entry may be a split. Waiting for the log costs a log
+// entry. The first check avoids that cost for a removal that must be postponed anyway, which the
+// caller retries several times a second.
 func (m *membership) checkChangeWithLog(ctx context.Context, change kv.MemberAction, id string) error {
 	if err := m.checkChange(change, id); err != nil || change != kv.RemoveMember {
 		return err
 	}
-	// Not raft's Barrier: the state machine never gets its entry, so reads would wait for it until
-	// the next write.
+	// Write a tick instead of using raft's Barrier. The state machine never receives a barrier
+	// entry, so reads would wait for its index until the next write.
 	if err := m.proposer.writeTick(ctx); err != nil {
 		return newError(wire.CodeConflict, fmt.Sprintf("shard %s has not applied its log yet: %v", m.shardText, err))
 	}
 	return m.checkChange(change, id)
 }
 
-// checkChange refuses changes that could cost data.
+// checkChange refuses membership changes that could lose data.
 func (m *membership) checkChange(change kv.MemberAction, id string) error {
 	switch {
 	case change == kv.RemoveMember && id == m.cfg.ID:
-		// Without a committed entry for it, only this replica would have the newest log, and it
-		// could not be elected any more.
+		// A leader must not remove itself. If the removal were not committed, this replica might be
+		// the only one with the newest log, and yet could no longer be elected.
 		return newError(wire.CodeConflict, "this replica leads shard "+m.shardText+": hand over the leadership first")
 	case change == kv.RemoveMember && len(m.fsm.view().SplitSnapshots()) > 0:
-		// A restarted replica of the new shard needs the split snapshot of its neighbour.
+		// If a replica of the new shard restarts, it needs the split snapshot that the parent's
+		// replica on the same node keeps.
 		return newError(wire.CodeConflict, "shard "+m.shardText+" has just split: its replicas stay until the new shard has snapshots")
 	case change == kv.PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) && !m.isDone(change, id):
-		return newError(wire.CodeConflict, id+" is no learner of shard "+m.shardText)
+		return newError(wire.CodeConflict, id+" is not a learner of shard "+m.shardText)
 	}
 	return nil
 }

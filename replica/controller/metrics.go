@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics of one controller. They hang on the node, not on the process: a process can hold ten
-// nodes.
+// metrics holds the Prometheus metrics of one controller. They are registered with the node's
+// registry rather than the global one, because one process can run several nodes.
 type metrics struct {
 	registerer prometheus.Registerer
 	collectors []prometheus.Collector
@@ -23,7 +23,7 @@ type metrics struct {
 	operations      atomic.Uint64 // reads and writes, for Status
 }
 
-// newMetrics makes the metrics of a replica. Nobody sees them until register.
+// newMetrics creates the metrics of a replica. They are not exported until register is called.
 func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 	if registerer == nil {
 		registerer = prometheus.NewRegistry()
@@ -44,9 +44,9 @@ func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 	m.batchBytes = histogram("kvorum_batch_bytes", "Size of one log entry.", prometheus.ExponentialBuckets(64, 4, 9))
 	m.readRound = histogram("kvorum_read_round_readers", "Reads that shared one ReadIndex round.", prometheus.ExponentialBuckets(1, 2, 11))
 	m.refused = counter("kvorum_writes_refused_total", "Writes refused because too many were waiting.")
-	m.lateSnapshots = counter("kvorum_late_snapshots_total", "InstallSnapshot messages refused because this replica was further already.")
+	m.lateSnapshots = counter("kvorum_late_snapshots_total", "InstallSnapshot messages refused because this replica already had the snapshot's entries.")
 	m.restores = counter("kvorum_snapshot_restores_total", "Snapshots restored into the state machine.")
-	m.repairs = counter("kvorum_raft_repairs_total", "Times the raft instance was replaced to leave a state it does not leave by itself.")
+	m.repairs = counter("kvorum_raft_repairs_total", "Times the raft instance was replaced because it was stuck.")
 	return m
 }
 
@@ -76,7 +76,7 @@ func (c *Controller) addGauges() {
 	gauge("kvorum_leader", "1 if this replica leads its shard and has applied an entry of its term.", nil, func() float64 { return flag(c.Leading()) })
 	gauge("kvorum_ready", "1 if this replica is ready.", nil, func() float64 { return flag(len(c.NotReady()) == 0) })
 	gauge("kvorum_disk_state", "0 ok, 1 full, 2 stalled.", nil, func() float64 { return float64(c.disk.State()) })
-	gauge("kvorum_epoch", "Slot table epoch that this shard goes by.", nil, func() float64 { return float64(c.View().Epoch()) })
+	gauge("kvorum_epoch", "Slot table epoch that this shard uses.", nil, func() float64 { return float64(c.View().Epoch()) })
 	gauge("kvorum_keys", "Keys in this shard.", nil, func() float64 { return float64(c.View().Keys()) })
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "data"}, func() float64 { return float64(c.View().DataBytes()) })
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "idempotency"}, func() float64 { return float64(c.View().IdempotencyBytes()) })
@@ -100,8 +100,8 @@ func (m *metrics) observeRound(readers int) { m.readRound.Observe(float64(reader
 
 func (m *metrics) add(c prometheus.Collector) { m.collectors = append(m.collectors, c) }
 
-// register shows the metrics. The node may serve /metrics while it opens a replica, so all parts of
-// the controller that the gauges read must exist before.
+// register exports the metrics. The node may serve /metrics while it opens a replica, so all parts
+// of the controller that the gauges read must exist before register is called.
 func (m *metrics) register() { m.registerer.MustRegister(m.collectors...) }
 
 func (m *metrics) unregister() {

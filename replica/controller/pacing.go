@@ -9,19 +9,20 @@ import (
 )
 
 const (
-	// A snapshot is written or read for pacedWork, then it pauses for pacedPause: it takes about a
-	// third of a core.
+	// Writing or reading a snapshot runs for pacedWork and then pauses for pacedPause, so it uses
+	// about a third of a core.
 	pacedWork  = time.Millisecond
 	pacedPause = 2 * time.Millisecond
 	// busyFor is how long after its last log entry a replica or a node counts as busy.
 	busyFor = 100 * time.Millisecond
 )
 
-// pacer makes long work pause while isBusy is true. Go lets a goroutine compute for 10 ms before
-// another one gets its CPU, and a write passes several goroutines on several nodes.
+// pacer inserts pauses into long-running work while isBusy returns true. Without pauses the work
+// would delay writes noticeably: Go lets a goroutine run for 10 ms before it preempts it, and each
+// write passes through several goroutines on several nodes.
 type pacer struct {
 	isBusy func() bool
-	began  time.Time // of the work since the last pause
+	began  time.Time // when the work resumed after the last pause
 }
 
 func (p *pacer) pauseIfDue() {
@@ -55,8 +56,8 @@ func (r *pacedReader) Read(p []byte) (int, error) {
 	return r.from.Read(p)
 }
 
-// isBusy reports whether entries were applied lately. A replica that closes is not busy, so that it
-// does not wait longer for its snapshot.
+// isBusy reports whether entries were applied within the last busyFor. A replica that is closing
+// never counts as busy, so that pauses in a snapshot do not delay its shutdown.
 func (f *fsm) isBusy() bool {
 	return f.ctx.Err() == nil && f.sinceApplied() < busyFor
 }
@@ -64,11 +65,11 @@ func (f *fsm) isBusy() bool {
 // Activity tells the replicas of a node whether any of them applies entries. The zero value is
 // ready to use.
 type Activity struct {
-	batches atomic.Uint64 // of entries that were applied
+	batches atomic.Uint64 // the number of batches of entries that were applied
 }
 
-// observe returns a function for one goroutine. It reports whether it has seen new entries within
-// busyFor.
+// observe returns a function that reports whether it has seen newly applied entries within the last
+// busyFor. The function is not safe for concurrent use.
 func (a *Activity) observe() (isBusy func() bool) {
 	seen, seenAt := a.batches.Load(), time.Time{}
 	return func() bool {
@@ -79,9 +80,10 @@ func (a *Activity) observe() (isBusy func() bool) {
 	}
 }
 
-// paceFirstSnapshot makes reading the first snapshot of a learner pause while other replicas of
-// the node are busy. At full speed the garbage collector cannot keep up, and delays their writes.
-// Other snapshots are read at full speed: a shard or the start of the node may wait for them.
+// paceFirstSnapshot slows down the reading of a new learner's first snapshot while other replicas
+// of the node are busy. At full speed the garbage collector could not keep up, and would delay
+// their writes. All other snapshots are read at full speed, because a shard or the startup of the
+// node may be waiting for them.
 func (f *fsm) paceFirstSnapshot(r *raft.Raft, content io.Reader) io.Reader {
 	if !f.cfg.Joins || r == nil || r.LastIndex() > 0 {
 		return content

@@ -10,17 +10,17 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Proposal is one write under way. Only the proposer takes it out of the state queued, with one
-// exception: its waiter may cancel it there. A cancelled write is never proposed, which proves that
-// it is not applied.
+// Proposal is a write in progress. It starts in the state proposalQueued. Either the proposer takes
+// it out of that state, or Wait cancels it, whichever comes first. A cancelled write is never
+// proposed, which proves that it was not applied.
 type Proposal struct {
 	quota    *quota
 	pool     *sync.Pool
 	command  store.Command
 	size     int    // of the encoded command, in bytes
-	reserved uint64 // bytes, see reserve; only the proposer changes it after the write was proposed
+	reserved uint64 // bytes reserved by quota.reserve; once the write is proposed, only the proposer changes this field
 	state    atomic.Int32
-	done     chan struct{} // gets one token once applied or err is set
+	done     chan struct{} // receives one value after applied or err has been set
 	applied  kv.Applied
 	err      *Error
 }
@@ -43,12 +43,12 @@ func (p *Proposal) Wait(ctx context.Context) (kv.Applied, error) {
 	case <-ctx.Done():
 		if p.state.CompareAndSwap(proposalQueued, proposalCancelled) {
 			p.quota.release(p)
-			return kv.Applied{}, newError(wire.CodeOverloaded, "the request's time was up before the write was proposed: try again, or give it more time")
+			return kv.Applied{}, newError(wire.CodeOverloaded, "the request timed out before the write was proposed: try again, or give it more time")
 		}
-		select { // it may have ended at the same moment
+		select { // the write may have finished just as ctx ended
 		case <-p.done:
 		default:
-			return kv.Applied{}, newError(wire.CodeUnknownOutcome, "the request's time was up while the write was under way: read the key, or repeat the write under its Idempotency-Key")
+			return kv.Applied{}, newError(wire.CodeUnknownOutcome, "the request timed out while the write was in progress: read the key, or repeat the write under its Idempotency-Key")
 		}
 	}
 	return p.ended()
@@ -57,7 +57,7 @@ func (p *Proposal) Wait(ctx context.Context) (kv.Applied, error) {
 // HasEnded reports whether Wait would return at once.
 func (p *Proposal) HasEnded() bool { return len(p.done) > 0 }
 
-// ended returns the result of a proposal that has one.
+// ended returns the result of a finished proposal, and recycles the proposal.
 func (p *Proposal) ended() (kv.Applied, error) {
 	applied, err := p.applied, p.err
 	p.recycle()
@@ -67,8 +67,8 @@ func (p *Proposal) ended() (kv.Applied, error) {
 	return applied, nil
 }
 
-// recycle returns a proposal to the pool. One whose waiter gave up is not used again: the proposer
-// may still hold it.
+// recycle returns a proposal to the pool. It must not be called if Wait gave up, because the
+// proposer may still refer to the proposal.
 func (p *Proposal) recycle() {
 	p.command, p.applied, p.err = store.Command{}, kv.Applied{}, nil
 	p.state.Store(proposalQueued)

@@ -11,20 +11,21 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Propose carries out one command. A command that would change nothing, for example because its
-// condition does not hold, gets no log entry; otherwise a client could fill the disks with them. It
-// is answered by a linearizable read instead: the reason was true at some moment between call and
-// return, and that is the place of the command in the order of operations.
+// Propose executes one command. A command that would change nothing, for example because its
+// condition does not hold, gets no log entry; otherwise a client could fill the disks with such
+// commands. It is answered from a linearizable read instead. That is linearizable, because the
+// command would have had no effect at the moment of the read, which lies between the call and its
+// return.
 //
 // Propose makes one attempt. If a transaction holds a key, the result is store.Locked.
 func (c *Controller) Propose(ctx context.Context, command store.Command) (kv.Applied, error) {
-	if command.Kind == store.CommandSplit { // see ChangeMember
+	if command.Kind == store.CommandSplit { // a split must not overlap with a membership change: see membership.checkChange
 		c.membership.changing.Lock()
 		defer c.membership.changing.Unlock()
 	}
 	spansShards := command.SpansShards()
 	mayBeRepeated := spansShards && command.IdempotencyKey != "" && c.View().Remembers(&command)
-	if spansShards && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // another node may know better
+	if spansShards && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // only the leader refuses early, because a follower's view may be out of date
 		return c.applied(store.Result{Code: store.Locked}, 0, 0), nil
 	}
 	if !c.IsNoOp(&command) {
@@ -37,7 +38,7 @@ func (c *Controller) Propose(ctx context.Context, command store.Command) (kv.App
 	if applied, isNoOp := c.ConfirmNoOp(view, receipt, command); isNoOp {
 		return applied, nil
 	}
-	return c.Start(command).Wait(ctx) // another write came first
+	return c.Start(command).Wait(ctx) // another write came first, so the command now has an effect
 }
 
 // applied adds the receipt to the result of a command. term and index say where in the log the
@@ -62,22 +63,24 @@ func (c *Controller) ConfirmNoOp(view *store.View, read wire.Receipt, command st
 	return c.applied(result, read.Term, read.Index), isNoOp
 }
 
-// IsNoOp reports whether the command would change nothing as far as this node knows, and this
-// node is the leader, which can confirm it. For a put without a condition it costs nothing, for
-// other writes a look at their key.
+// IsNoOp reports whether this replica is the leader and the command would change nothing in its
+// current view. The view may be out of date, so the caller must confirm the result with
+// ConfirmNoOp. The check is free for an unconditional put; for other writes it costs one lookup of
+// the key.
 func (c *Controller) IsNoOp(command *store.Command) bool {
 	_, isNoOp := c.dryRun(c.View(), command)
 	return isNoOp && c.Leading() && !c.life.closing.Load()
 }
 
-// dryRun reports whether the command would change nothing in view, and the result that it would
-// have. It is store.View.DryRun with one more case: it refuses a write with a new idempotency key
-// if the slot had no space for such keys within the last second. The view does not know that, and
-// the state machine frees space only as time passes, which it learns from writes in the log.
+// dryRun reports whether the command would change nothing in view, and returns the result that the
+// command would have. It extends store.View.DryRun by one case: it refuses a write with a new
+// idempotency key if the slot had no space for idempotency rows within the last second. The view
+// cannot decide that case, because the state machine frees such space as time passes, and learns
+// the time only from log entries.
 func (c *Controller) dryRun(view *store.View, command *store.Command) (result store.Result, isNoOp bool) {
 	result, isNoOp = view.DryRun(command)
 	if isNoOp && view.ShowsDueRow(WallClock(), command.Key) {
-		return store.Result{}, false // its entry removes the row first
+		return store.Result{}, false // the row is past its deadline, and the command's log entry would remove it first
 	}
 	if isNoOp || command.IdempotencyKey == "" {
 		return result, isNoOp
@@ -89,11 +92,12 @@ func (c *Controller) dryRun(view *store.View, command *store.Command) (result st
 	return store.Result{Code: store.IdempotencyFull, Slot: slot, Epoch: view.Epoch()}, true
 }
 
-// idempotencyFull is when the state machine last had no space for idempotency rows, by slot and
-// share, in nanoseconds since the start; 0 = never.
+// idempotencyFull records, for each slot and each store.Share, when the state machine last had no
+// space for an idempotency row. Times are in nanoseconds since env.started; 0 means never.
 type idempotencyFull [store.SlotCount][store.Shares]atomic.Int64
 
-// idempotencyFullFor is how long that counts: then a write goes to the log again, and finds out.
+// idempotencyFullFor is how long a record in idempotencyFull is trusted. After that, writes go to
+// the log again to find out whether there is space.
 const idempotencyFullFor = time.Second
 
 func (n *idempotencyFull) of(slot store.Slot, share store.Share) *atomic.Int64 {
@@ -105,15 +109,15 @@ func (n *idempotencyFull) isRecent(slot store.Slot, share store.Share, now time.
 	return at != 0 && now-time.Duration(at) < idempotencyFullFor
 }
 
-// notDecided is the error of a write that was not proposed, because no majority confirmed in time
-// whether it has an effect.
+// notDecided converts the error of the read that should have confirmed a write as a no-op. The
+// write was never proposed, so a timeout of the read becomes an error that means "not applied".
 func notDecided(ctx context.Context, err error) error {
 	var failure *Error
 	if !errors.As(err, &failure) || failure.Code != wire.CodeReadTimeout {
 		return err
 	}
 	if ctx.Err() != nil {
-		return newError(wire.CodeOverloaded, "the request's time was up before the write was proposed: try again, or give it more time")
+		return newError(wire.CodeOverloaded, "the request timed out before the write was proposed: try again, or give it more time")
 	}
 	return newError(wire.CodeNoLeader, "no majority confirmed in time whether this write has an effect: nothing was written, try again")
 }

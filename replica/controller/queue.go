@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// proposalQueue holds the writes that wait, and decides when the next log entry is due. It keeps
-// order: writes that one goroutine starts one after the other are applied in that order.
+// proposalQueue holds the writes that wait to be proposed, and decides when the next log entry is
+// due. It preserves order: writes that one goroutine starts in sequence are applied in that order.
 type proposalQueue struct {
 	*env
 	meter windowMeter
@@ -20,16 +20,17 @@ type proposalQueue struct {
 	mu struct {
 		sync.Mutex
 		queue []*Proposal
-		// What ends transactions: it comes first, and is not held back, as others wait for it.
+		// urgent holds the commands that finish transactions. Other writes may be waiting for their
+		// locks, so these commands are proposed first, even during a hold.
 		urgent   []*Proposal
-		bytes    int  // of both
-		inFlight int  // entries proposed and not yet ended
-		inGap    bool // the window's gap after the last entry is not over
+		bytes    int  // total size of queue and urgent
+		inFlight int  // entries that were proposed and have no result yet
+		inGap    bool // less than window.gap has passed since the last entry
 		closed   bool
 		hold     hold
 		pauses   int // see pauseForTransfer
 	}
-	due await.Signal // an entry may be due: the proposer then calls take
+	due await.Signal // tells the proposer that an entry may be due, so that it calls take
 }
 
 // mayPropose reports whether the next entry is due. The caller holds mu.
@@ -47,7 +48,7 @@ func (q *proposalQueue) mayPropose() bool {
 	return q.isFull() || q.mu.inFlight == 0 || q.mu.inFlight < window.entries && !q.mu.inGap
 }
 
-// isFull reports whether an entry would not hold more writes than wait now. The caller holds mu.
+// isFull reports whether enough writes are queued to fill an entry. The caller holds mu.
 func (q *proposalQueue) isFull() bool {
 	t := &q.cfg.Tuning
 	return len(q.mu.queue) >= t.BatchOperations || q.mu.bytes >= t.BatchBytes
@@ -95,15 +96,16 @@ func (q *proposalQueue) enqueue(p *Proposal) {
 	q.mu.Unlock()
 }
 
-// isUrgent reports whether a write comes before all others. A commit has the values of a client, so
-// many or large ones could take all entries. The caller holds mu.
+// isUrgent reports whether a write is proposed ahead of the ordinary queue. Outside a hold, commits
+// are urgent only while they are small and few. They carry a client's values, so they could
+// otherwise fill every entry and starve other writes. The caller holds mu.
 func (q *proposalQueue) isUrgent(p *Proposal) bool {
 	t := &q.cfg.Tuning
 	if p.command.Kind == store.CommandCommit && q.mu.hold.id == "" {
 		return len(q.mu.urgent) < t.BatchOperations/2 && p.size <= t.BatchBytes/t.BatchOperations
 	}
 	if p.command.Kind == store.CommandForget && q.mu.hold.id != "" {
-		return false // nobody waits for it, and it would disturb the backup
+		return false // no client waits for a Forget, and its entry would disturb the reader that holds the writes
 	}
 	return p.command.Kind.EndsTransaction()
 }
@@ -157,13 +159,13 @@ func (q *proposalQueue) take() []*Proposal {
 		q.mu.inFlight++
 		q.beginGap()
 	} else {
-		q.signal() // all of them were cancelled: look at the rest
+		q.signal() // every write taken was cancelled, so check the rest of the queue
 	}
 	return batch
 }
 
-// beginGap makes the next entry wait, unless it waits for the end of this one anyway. The caller
-// holds mu.
+// beginGap delays the next entry by window.gap. No delay is needed if the window allows only one
+// entry, because the next entry then waits for this one anyway. The caller holds mu.
 func (q *proposalQueue) beginGap() {
 	window := q.meter.window()
 	if window.entries == 1 || q.mu.inGap {
@@ -203,18 +205,20 @@ const (
 	backupBurst  = 2 * time.Second
 )
 
-// hold keeps writes in the proposer's queue for a moment, so that a reader finds the shard at rest.
+// hold keeps writes in the queue for a short time, so that the shard does not change while a backup
+// or listing reads it.
 type hold struct {
-	id    string // of the backup or listing that holds the writes; "": they are not held
+	id    string // identifies the backup or listing that holds the writes; "" if there is no hold
 	since time.Time
-	next  time.Time // no other hold begins before
+	next  time.Time // the earliest time at which the next hold may begin
 	timer *time.Timer
 	idle  await.Broadcast // fires when no entry is in flight any more
 
 	repaid time.Time // when the holds so far will be back at their fraction of the time
 }
 
-// hold begins a hold, unless another one is under way or ended a moment ago.
+// hold begins a hold and reports whether it succeeded. It fails if another hold is active or has
+// just ended, or if the time allowed for such holds is used up.
 func (q *proposalQueue) hold(wanted kv.Hold) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -248,9 +252,10 @@ func (q *proposalQueue) release(id string) {
 	q.signal()
 }
 
-// pauseForTransfer keeps all new writes waiting until resume is called, urgent ones too. Raft would
-// step down with entries in flight, and their outcome would be unknown. It waits for those only
-// half an election timeout: the transfer may be meant to replace a slow leader.
+// pauseForTransfer keeps all new writes waiting, including urgent ones, until resume is called. It
+// then waits for the entries in flight, because their outcome would be unknown if the leader
+// stepped down first. It waits for at most half an election timeout, because the purpose of the
+// transfer may be to replace a slow leader.
 func (q *proposalQueue) pauseForTransfer(ctx context.Context) (resume func()) {
 	q.addPauses(1)
 	ctx, cancel := context.WithTimeout(ctx, q.cfg.Tuning.ElectionTimeout/2)

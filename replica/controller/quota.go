@@ -13,23 +13,23 @@ import (
 type quota struct {
 	*env
 	fsm      *fsm
-	reserved atomic.Uint64 // bytes that writes need from their admission to their end
+	reserved atomic.Uint64 // bytes reserved for writes that were admitted and have not finished
 }
 
-// held is MemoryUsed without the writes under way.
+// held returns MemoryUsed without the reservations of writes in progress.
 func (q *quota) held() uint64 {
 	return q.fsm.view().DataBytes() + q.fsm.machine.Restoring()
 }
 
-// footprint is what a write needs until it has ended, in bytes: its part of a log entry, and its
-// row.
+// footprint returns how many bytes of memory a write needs until it finishes: its part of a log
+// entry, plus the row that it may add.
 func footprint(command *store.Command, encoded int) uint64 {
 	n := encoded + raftstore.EntryOverhead
 	if addsRow(command) {
 		n += len(command.Key) + len(command.Value) + store.RowOverhead
 	}
 	if command.Transaction != nil {
-		n += encoded // the locks have copies of the values
+		n += encoded // a transaction's locks keep copies of its values
 	}
 	return uint64(n)
 }
@@ -46,8 +46,10 @@ func addsRow(command *store.Command) bool {
 	return false
 }
 
-// keepsSize reports whether a write only renews an expiry, or gets the result of an earlier one. A
-// full quota must not end locks, nor report an applied write as not applied.
+// keepsSize reports whether a write needs no additional memory, because it only renews an expiry or
+// repeats an earlier write with the same idempotency key. Such writes must pass even if the quota
+// is used up. Otherwise clients could not renew their locks and leases, and a write that was
+// applied could be reported as not applied.
 func keepsSize(view *store.View, command *store.Command) bool {
 	if command.Kind == store.CommandSetExpiry {
 		if row, present := view.Get(command.Key); !present || row.Expires > 0 || row.Deadline > 0 {
@@ -57,9 +59,10 @@ func keepsSize(view *store.View, command *store.Command) bool {
 	return view.IsRepetition(command)
 }
 
-// reserve reserves memory for a write; release must follow. It refuses a put that does not fit.
-// It adds before it compares, so concurrent writes can not take the same space. Deletes
-// always pass, since they make space.
+// reserve reserves memory for a write, which release must free later. It refuses a write that may
+// add a row and does not fit into the quota. It adds the reservation before it compares, so that
+// concurrent writes cannot claim the same space. Deletes are always admitted, because they free
+// space.
 func (q *quota) reserve(p *Proposal) *Error {
 	n := footprint(&p.command, p.size)
 	reserved := q.reserved.Add(n)
@@ -68,16 +71,16 @@ func (q *quota) reserve(p *Proposal) *Error {
 			q.reserved.Add(-n)
 			if held+n <= q.cfg.MemoryQuota {
 				q.metrics.refused.Inc()
-				return newError(wire.CodeOverloaded, "writes under way need what is left of the memory quota: slow down and try again")
+				return newError(wire.CodeOverloaded, "the rest of the memory quota is reserved by writes in progress: slow down and try again")
 			}
-			return newError(wire.CodeMemoryQuota, "the memory quota is used up: delete keys, raise --memory-quota (embedded: Config.MemoryQuota), or add a node; deletes and reads go on")
+			return newError(wire.CodeMemoryQuota, "the memory quota is used up: delete keys, raise --memory-quota (embedded: Config.MemoryQuota), or add a node; deletes and reads still work")
 		}
 	}
 	p.reserved = n
 	return nil
 }
 
-// release returns what reserve took. It may be called again.
+// release frees the memory that reserve has reserved for p. Calling it twice is harmless.
 func (q *quota) release(p *Proposal) {
 	q.reserved.Add(-p.reserved)
 	p.reserved = 0

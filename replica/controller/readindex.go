@@ -11,15 +11,16 @@ import (
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
-// readPoint is the result of a ReadIndex round: everything that was committed at started is at or
-// below index. The leader of term has committed the entry at index, which is of that term.
+// readPoint is the result of a ReadIndex round. Every entry that was committed at the time started
+// has an index of at most index. The entry at index was written and committed by the leader of
+// term.
 type readPoint struct {
 	term, index uint64
 	started     time.Time // monotonic, taken before the round began
 }
 
-// readIndex finds out which index a linearizable read must wait for. ../README.md has the rules W1
-// to W6, and the argument.
+// readIndex finds out which log index a linearizable read must wait for. ../README.md states the
+// rules W1 to W6 and explains why they make reads linearizable.
 type readIndex struct {
 	*env
 	role                       *role
@@ -29,15 +30,16 @@ type readIndex struct {
 	leaderReads, followerReads *readRounds
 }
 
-// await joins a ReadIndex round, on the leader its own, on a follower one that asks the leader.
-// It waits until end at most; the zero time: until ctx ends.
+// await joins the next ReadIndex round and returns its result. The leader runs the round itself; a
+// follower's round asks the leader. await gives up at end, or, if end is zero, when ctx ends.
 func (ri *readIndex) await(ctx context.Context, end time.Time) (readPoint, *Error) {
 	rounds := ri.followerReads
 	if r := ri.guard.Raft(); r != nil && r.State() == raft.Leader {
 		rounds = ri.leaderReads
 	}
-	// The usual read needs no timer: the present round and the next take at most two confirm
-	// timeouts. A read whose client is gone stays that long.
+	// Most reads need no timer, because the current round and the next one together take at most
+	// two confirm timeouts. The price is that a read whose client has disconnected keeps waiting
+	// for up to that long.
 	if _, limited := ctx.Deadline(); !limited && !end.IsZero() && time.Until(end) >= 2*ri.cfg.Tuning.ConfirmTimeout {
 		return rounds.waitUntimed()
 	}
@@ -46,9 +48,9 @@ func (ri *readIndex) await(ctx context.Context, end time.Time) (readPoint, *Erro
 	return rounds.wait(ctx)
 }
 
-// leaderRound is ReadIndex on the leader (Ongaro's dissertation 6.4). It replaces raft's
-// VerifyLeader (guard G2, stale leader check), which takes acknowledgements that were sent before
-// the read, and counts non-voters.
+// leaderRound runs ReadIndex on the leader (section 6.4 of Ongaro's dissertation). It replaces
+// raft's VerifyLeader, which wrongly counts acknowledgements that were sent before the read, and
+// those of non-voters (guard G2, stale leader check).
 func (ri *readIndex) leaderRound(ctx context.Context) (readPoint, *Error) {
 	r := ri.guard.Raft()
 	point, err := ri.unconfirmedPoint(r)
@@ -61,8 +63,9 @@ func (ri *readIndex) leaderRound(ctx context.Context) (readPoint, *Error) {
 	return point, nil
 }
 
-// unconfirmedPoint returns the term and the commit index of r, which may be nil, if it leads and
-// has applied an entry of its term (W2). A later leader may have been elected.
+// unconfirmedPoint returns the term and the commit index of r. It fails if r is nil, is not the
+// leader, or has not yet applied an entry of its term (rule W2). The point is unconfirmed because a
+// newer leader may have been elected without r knowing it.
 func (ri *readIndex) unconfirmedPoint(r *raft.Raft) (readPoint, *Error) {
 	if r == nil {
 		return readPoint{}, newError(wire.CodeNotReady, ri.cfg.notStartedDetail())
@@ -77,29 +80,32 @@ func (ri *readIndex) unconfirmedPoint(r *raft.Raft) (readPoint, *Error) {
 	}
 	index := r.CommitIndex()
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
-		// the index may be of the next leader, and its entry of another term
+		// Leadership changed in between, so the commit index may come from the next leader and
+		// refer to an entry of another term.
 		return readPoint{}, ri.role.misdirected()
 	}
 	return readPoint{term: term, index: index, started: started}, nil
 }
 
-// pointForAsker returns the leader's unconfirmed point, if the replica that has sent the request
-// may count the witnesses itself.
+// pointForAsker answers another replica's ReadIndex request without running a round. mayCount is
+// true if the asker has the leader's term and voters, so that it may collect the majority itself.
+// point is then the leader's unconfirmed read point.
 func (ri *readIndex) pointForAsker(request controlFrame, asker raft.ServerID) (point readPoint, mayCount bool) {
 	r := ri.guard.Raft()
 	point, err := ri.unconfirmedPoint(r)
-	if err != nil || point.term != request.term { // W4
+	if err != nil || point.term != request.term { // rule W4: the asker must be in the leader's term
 		return readPoint{}, false
 	}
 	applied, newest := ri.fsm.view().Configuration(), r.GetConfiguration().Configuration().Servers
-	if applied.Index != request.index || !slices.Equal(applied.Voters, raftguard.Voters(newest)) { // W5
+	if applied.Index != request.index || !slices.Equal(applied.Voters, raftguard.Voters(newest)) { // rule W5: the asker must know the leader's current voters
 		return readPoint{}, false
 	}
-	// This reads the term again: so those were not the voters of a later leader.
+	// Replicates checks the term again, which proves that the voters read above are not those of a
+	// later leader.
 	return point, raftguard.Replicates(r, point.term, asker)
 }
 
-// followerRound is ReadIndex on any other replica than the leader.
+// followerRound runs ReadIndex on a replica that is not the leader.
 func (ri *readIndex) followerRound(ctx context.Context) (readPoint, *Error) {
 	started := time.Now()
 	r := ri.guard.Raft()
@@ -129,16 +135,18 @@ func (ri *readIndex) followerRound(ctx context.Context) (readPoint, *Error) {
 	return point, nil
 }
 
-// askLeader returns the leader's reply; the zero frame if none comes. It returns the answer
-// controlWitness only when a majority is complete. term is this replica's own, read within the
-// round: that makes it a witness, if it votes.
+// askLeader sends a ReadIndex request to the leader, and at the same time asks other voters to
+// confirm the term. It returns the leader's reply, or the zero frame if none arrives. It returns a
+// reply of controlWitness only after a majority has confirmed the term. term must be this replica's
+// own term, read after the round began, so that this replica counts for the majority if it is a
+// voter.
 func (ri *readIndex) askLeader(ctx context.Context, leader string, term uint64) controlFrame {
 	members, to, asked := ri.fsm.view().Configuration(), ri.peers.get(leader), time.Now()
 	others, missing := ri.otherVoters(members.Voters, leader)
 	var confirmed chan struct{}
 	if missing > 0 {
 		confirmed = make(chan struct{})
-		go func() { // ends with ctx
+		go func() { // returns when ctx ends, at the latest
 			if ri.askVoters(ctx, others, missing, term) == nil {
 				close(confirmed)
 			}
@@ -148,7 +156,8 @@ func (ri *readIndex) askLeader(ctx context.Context, leader string, term uint64) 
 	if reply.answer != controlWitness || missing <= 0 {
 		return reply
 	}
-	// Voters that take twice as long as the leader may be cut off from this replica only (W6).
+	// If the other voters take twice as long as the leader, only this replica may be cut off from
+	// them. In that case, ask the leader to collect the majority instead (rule W6).
 	late, ofLeader := time.After(time.Since(asked)+promptReply), make(chan controlFrame, 1)
 	for {
 		select {

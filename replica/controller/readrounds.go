@@ -10,11 +10,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// readRounds lets many readers share one ReadIndex round. A round takes no more readers before it
-// begins; so its result is newer than the start of every read in it (rule W1 in ../README.md).
+// readRounds lets many readers share one ReadIndex round. A round stops accepting readers before it
+// begins, so its result is newer than the start of every read that uses it (rule W1 in
+// ../README.md).
 //
-// Rounds have a window, as log entries do. On a local network one runs at a time, and later readers
-// share the next. Where a round takes long, the next begins after a short gap.
+// As with log entries, a window limits how many rounds run at once. On a local network, one round
+// runs at a time, and readers that arrive meanwhile share the next round. If rounds take long, they
+// overlap, and the next round begins after a short gap.
 type readRounds struct {
 	round func(ctx context.Context) (readPoint, *Error)
 	ctx   context.Context   // ends with the controller
@@ -22,24 +24,25 @@ type readRounds struct {
 
 	mu struct {
 		sync.Mutex
-		open      *sharedRound // takes readers; nil: nobody waits for a round to start
-		gathering bool         // a runner is about to close the open round
-		running   int          // how many runners there are
-		inGap     bool         // the window's gap after the last round is not over
-		times     samples      // of rounds that succeeded
-		window    window       // zero before the first of them: one round at a time
+		open      *sharedRound // the round that new readers join; nil if no reader waits for a round to start
+		gathering bool         // a goroutine has claimed the open round and is about to close it
+		running   int          // the number of goroutines that execute run
+		inGap     bool         // less than window.gap has passed since the last round began
+		times     samples      // durations of recent successful rounds
+		window    window       // zero until a round has succeeded, which allows one round at a time
 	}
 }
 
 // sharedRound is one round and its readers.
 type sharedRound struct {
-	readers int           // under mu, until the round is closed
-	done    chan struct{} // closed when the result is there
+	readers int           // guarded by readRounds.mu until the round is closed
+	done    chan struct{} // closed when point and err are set
 	point   readPoint
 	err     *Error
 }
 
-// gatherYields is how often a round waits for other goroutines that may bring more readers.
+// gatherYields is how many times at most closeOpenRound yields the CPU, so that more readers can
+// join the round.
 const gatherYields = 4
 
 // wait joins a round and waits for its result, or until ctx ends.
@@ -53,8 +56,8 @@ func (b *readRounds) wait(ctx context.Context) (readPoint, *Error) {
 	}
 }
 
-// waitUntimed is wait without a context, which is faster. It is for callers that can wait as long
-// as two rounds take, the present one and the next: at most twice ConfirmTimeout.
+// waitUntimed is a faster variant of wait that has no context. The caller must be able to wait for
+// two rounds, the current one and the next, which take at most twice ConfirmTimeout.
 func (b *readRounds) waitUntimed() (readPoint, *Error) {
 	mine := b.join()
 	<-mine.done
@@ -75,8 +78,8 @@ func (b *readRounds) join() *sharedRound {
 	return b.mu.open
 }
 
-// claimOpenRound reports whether the open round is due. Then the caller, who holds mu, must have it
-// run.
+// claimOpenRound reports whether the open round may start now. If so, the caller is responsible for
+// running it. The caller holds mu.
 func (b *readRounds) claimOpenRound() bool {
 	hasPlace := b.mu.running == 0 || b.mu.running < b.mu.window.entries && !b.mu.inGap
 	if b.mu.open == nil || b.mu.gathering || !hasPlace {
@@ -100,10 +103,10 @@ func (b *readRounds) run() {
 	}
 }
 
-// closeOpenRound closes the open round to new readers and returns it. Before that it lets other
-// goroutines run, as long as they bring readers: a round costs the same messages for any number of
-// readers, and under load most readers are just about to come. When nothing else can run this takes
-// no time.
+// closeOpenRound closes the open round to new readers and returns it. First it yields to other
+// goroutines for as long as that adds readers. This pays off because a round costs the same
+// messages for any number of readers, and under load many readers are just about to join. If no
+// other goroutine is runnable, yielding takes no time.
 func (b *readRounds) closeOpenRound() *sharedRound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -131,9 +134,9 @@ func (b *readRounds) endGap() {
 	}
 }
 
-// endRound reports whether the caller must run the next round. The fastest of the recent rounds
-// counts as the round trip: the others have also waited for a busy CPU, which more rounds would
-// make busier.
+// endRound updates the window, and reports whether the caller must run the next round. It uses the
+// fastest recent round as the round-trip time, because slower rounds include time spent waiting for
+// a busy CPU, and running more rounds at once would only add to that load.
 func (b *readRounds) endRound(took time.Duration, succeeded bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -14,13 +14,14 @@ import (
 
 // ReadOptions says how fresh a read must be.
 type ReadOptions struct {
-	Consistency wire.Consistency // "" is linearizable
-	MaxStale    time.Duration    // bounded only
-	// Timeout limits the whole read: waiting for a majority, and until this replica has applied
-	// what is committed. 0: only the context limits it.
+	Consistency wire.Consistency // "" means linearizable
+	MaxStale    time.Duration    // used only by bounded reads
+	// Timeout limits the whole read, including the wait for a majority and the wait until this
+	// replica has applied the committed entries. If it is 0, only the context limits the read.
 	Timeout time.Duration
-	// AfterTick makes the leader write an entry first. Then a linearizable read shows no unlocked
-	// row whose deadline had passed, by the clock of the leader, when the read began.
+	// AfterTick makes the leader write an entry with its current time first. A linearizable read
+	// then does not show rows whose deadline had passed on the leader's clock when the read began,
+	// unless a transaction has locked them.
 	AfterTick bool
 }
 
@@ -31,7 +32,8 @@ type reads struct {
 	role      *role
 	readIndex *readIndex
 	expiry    *expiry
-	// nanoseconds since the start: when the newest round began whose index is applied here, or 0
+	// freshAt is the start time of the newest ReadIndex round whose index this replica has applied,
+	// in nanoseconds since env.started. It is 0 if there is no such round.
 	freshAt highwater.Mark
 	renewal renewal
 }
@@ -70,7 +72,8 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, wire.Rec
 	return rd.receipt(v, term, consistency)
 }
 
-// confirmedView joins a round. It returns a view that has applied its index, and its term.
+// confirmedView joins a ReadIndex round and waits until the round's index is applied. It returns
+// the resulting view and the leader's term.
 func (rd *reads) confirmedView(ctx context.Context, end time.Time) (*store.View, uint64, *Error) {
 	point, err := rd.readIndex.await(ctx, end)
 	if err != nil {
@@ -86,7 +89,7 @@ func (rd *reads) confirmedView(ctx context.Context, end time.Time) (*store.View,
 
 // receipt completes a read.
 func (rd *reads) receipt(v *store.View, term uint64, consistency wire.Consistency) (*store.View, wire.Receipt, error) {
-	if failed := rd.life.failed(); failed != nil { // while the read waited
+	if failed := rd.life.failed(); failed != nil { // the replica may have failed while the read was waiting
 		return nil, wire.Receipt{}, rd.failedError(failed)
 	}
 	r := rd.guard.Raft()
@@ -99,7 +102,7 @@ func (rd *reads) receipt(v *store.View, term uint64, consistency wire.Consistenc
 	}, nil
 }
 
-// until is ctx with a deadline; the zero time: ctx.
+// until returns ctx with the deadline end, or ctx itself if end is zero.
 func until(ctx context.Context, end time.Time) (context.Context, context.CancelFunc) {
 	if end.IsZero() {
 		return ctx, func() {}
@@ -107,14 +110,16 @@ func until(ctx context.Context, end time.Time) (context.Context, context.CancelF
 	return context.WithDeadline(ctx, end)
 }
 
-// waitIndex returns a view that has applied index. It waits until end at most; the zero time: until
-// ctx ends. Index and data are of the same view (guard G4, early applied index).
+// waitIndex returns a view in which index is applied. It gives up at end, or, if end is zero, when
+// ctx ends. It checks the index of the view itself rather than raft's applied index, which can be
+// ahead of the data (guard G4, early applied index).
 func (rd *reads) waitIndex(ctx context.Context, end time.Time, index uint64) (*store.View, *Error) {
 	if v := rd.fsm.view(); v.Index() >= index {
 		return v, nil
 	}
 	if state := rd.disk.State(); state != raftstore.DiskOK && rd.stores.Log.Stored() < index {
-		// The client could give up before the router asks another replica.
+		// With a failed disk the missing entries will not arrive soon. Fail immediately, so that
+		// the router can ask another replica before the client gives up.
 		return nil, newError(wire.CodeReadTimeout, "node "+rd.cfg.Node+" lacks entries, and its disk is "+state.String()+": try again")
 	}
 	ctx, cancel := until(ctx, end)
@@ -126,9 +131,9 @@ func (rd *reads) waitIndex(ctx context.Context, end time.Time, index uint64) (*s
 	return v, nil
 }
 
-// freshWithin reports whether this replica has applied the result of a round that began within the
-// bound: its data is at most that old. It uses only this process's monotonic clock, so clock
-// differences between nodes do not matter.
+// freshWithin reports whether this replica's data is at most bound old, that is, whether it has
+// applied the index of a ReadIndex round that began within that time. It uses only this process's
+// monotonic clock, so clock differences between nodes do not matter.
 func (rd *reads) freshWithin(bound time.Duration) bool {
 	at := rd.freshAt.Load()
 	return at != 0 && time.Since(rd.started)-time.Duration(at) <= bound
@@ -153,11 +158,11 @@ func (rd *reads) catchUp() {
 		if err == nil {
 			rd.life.caughtUp.Store(true)
 			rd.log.Info("caught up", "index", receipt.Index, "took", time.Since(rd.started))
-			rd.stores.ReleasePages() // the start has read the whole log
+			rd.stores.ReleasePages() // startup has read the whole log into mapped memory
 			return
 		}
 		again := rd.cfg.pollInterval()
-		if rd.role.leader() != "" { // nothing announces that it has applied an entry of its term
+		if rd.role.leader() != "" { // poll faster, because no event signals that the leader has become ready for reads
 			again /= 10
 		}
 		select {

@@ -8,23 +8,25 @@ import (
 )
 
 const (
-	// renewedBounds is for how many times its bound one bounded read keeps a replica fresh.
+	// renewedBounds sets how long renewals continue after a bounded read, as a multiple of the
+	// read's staleness bound.
 	renewedBounds = 10
 	// The time between two renewals is half the bound, within these limits.
 	minRenewalPeriod = 10 * time.Millisecond
 	maxRenewalPeriod = time.Minute
 )
 
-// renewal knows how often bounded reads need a round, so that none of them waits for one.
+// renewal tracks how often a ReadIndex round must run in the background so that bounded reads never
+// have to wait for one.
 type renewal struct {
-	changed await.Signal // the period has changed, or is needed again
+	changed await.Signal // signals that the period has changed, or that renewals are needed again
 
 	mu     sync.Mutex
-	period time.Duration // for the lowest bound
-	until  time.Time     // when nobody needs it any more
+	period time.Duration // the time between two rounds, derived from the lowest recent bound
+	until  time.Time     // when renewals stop, unless more bounded reads arrive
 }
 
-// request notes a bounded read.
+// request records that a bounded read with this staleness bound has arrived.
 func (r *renewal) request(bound time.Duration) {
 	period, now := min(max(bound/2, minRenewalPeriod), maxRenewalPeriod), time.Now()
 	r.mu.Lock()
@@ -38,15 +40,17 @@ func (r *renewal) request(bound time.Duration) {
 	}
 }
 
-// neededPeriod reports false if no bounded read has come lately.
+// neededPeriod returns the time between two renewals. isNeeded is false if no bounded read has
+// arrived recently.
 func (r *renewal) neededPeriod() (period time.Duration, isNeeded bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.period, time.Now().Before(r.until)
 }
 
-// renew runs rounds for the bounded reads that are to come, until the replica closes. Rounds of
-// other reads count, too. Whether a read is fresh enough is decided by freshWithin alone.
+// renew runs ReadIndex rounds in the background for future bounded reads, until the replica closes.
+// It skips a round if another read has recently run one. This is only an optimization: freshWithin
+// alone decides whether the data is fresh enough for a read.
 func (rd *reads) renew() {
 	var tried time.Time
 	for rd.ctx.Err() == nil {
@@ -55,7 +59,8 @@ func (rd *reads) renew() {
 			age := min(time.Since(tried), time.Since(rd.started)-time.Duration(rd.freshAt.Load()))
 			if age >= period {
 				tried = time.Now()
-				// After an error the reads run rounds of their own, and report theirs.
+				// The error can be ignored: bounded reads then run their own rounds and report
+				// their own errors.
 				_, _, _ = rd.confirmedView(rd.ctx, tried.Add(rd.cfg.Tuning.ConfirmTimeout))
 				continue
 			}

@@ -17,8 +17,8 @@ import (
 // role says who leads the shard and who belongs to it, as far as this replica knows.
 type role struct {
 	*env
-	readyTerm atomic.Uint64 // the term in which this node, as its leader, has applied a TermStart
-	readyAt   atomic.Int64  // nanoseconds since the start: when readyTerm was set
+	readyTerm atomic.Uint64 // the last term in which this replica, as the leader, applied its TermStart command
+	readyAt   atomic.Int64  // when readyTerm was set, in nanoseconds since env.started
 }
 
 func (ro *role) leader() string {
@@ -34,8 +34,8 @@ func (ro *role) leading() bool {
 	return r != nil && r.State() == raft.Leader && ro.readyTerm.Load() == r.CurrentTerm()
 }
 
-// ledFor is how long this node has led, from the first applied entry of its term on; 0 if it does
-// not lead.
+// ledFor returns how long this replica has been the leader, counted from when it applied the first
+// entry of its term. It returns 0 if this replica is not the leader.
 func (ro *role) ledFor() time.Duration {
 	if !ro.leading() {
 		return 0
@@ -47,7 +47,8 @@ func (ro *role) isFitToLead(r *raft.Raft) bool {
 	return ro.disk.State() == raftstore.DiskOK && !ro.disk.Slow() && !ro.life.draining.Load() && r.State() != raft.Shutdown
 }
 
-// awaitLeader polls until a node leads; "": any node. It reports false if ctx or the replica ends.
+// awaitLeader polls until the given node is the leader, or, if node is "", until there is any
+// leader. It returns false if ctx ends or the replica closes first.
 func (ro *role) awaitLeader(ctx context.Context, node string) bool {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
@@ -65,8 +66,9 @@ func (ro *role) awaitLeader(ctx context.Context, node string) bool {
 	}
 }
 
-// servers are the members of the shard in the newest configuration that this replica knows,
-// committed or not; before Raft runs, those that it was made with.
+// servers returns the members of the shard in the newest configuration that this replica knows,
+// whether or not it is committed. If raft is not running or has no configuration yet, it returns
+// Config.Members.
 func (ro *role) servers() []raft.Server {
 	if r := ro.guard.Raft(); r != nil {
 		if servers := r.GetConfiguration().Configuration().Servers; len(servers) > 0 {
@@ -84,9 +86,9 @@ func initialServers(members []wire.Member) []raft.Server {
 	return servers
 }
 
-// proposalError maps an error of raft to an outcome. Not applied are only the errors that raft
-// returns before it queues an entry, or documents as definite. All others are unknown (see
-// hashicorp/raft#561).
+// proposalError maps an error from raft to the outcome of a write. An error means "not applied"
+// only if raft returns it before it queues the entry, or documents it as definite. All other errors
+// mean "unknown" (see hashicorp/raft#561).
 func (ro *role) proposalError(err error) *Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
@@ -94,7 +96,7 @@ func (ro *role) proposalError(err error) *Error {
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return &Error{Code: wire.CodeMisdirected, Detail: "leadership is being handed over"}
 	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return newError(wire.CodeOverloaded, "the log does not keep up: slow down and try again")
+		return newError(wire.CodeOverloaded, "writes arrive faster than the log can store them: slow down and try again")
 	default:
 		return newError(wire.CodeUnknownOutcome, "the write may or may not take effect ("+err.Error()+"): read the key, or repeat the write under its Idempotency-Key")
 	}

@@ -16,27 +16,29 @@ import (
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
-// What a replica knows of the link of a term's leader: the answers to controlLeaderLink.
+// These are the answers to controlLeaderLink. They say how a replica rates the network link of a
+// term's leader, from best to worst.
 const (
 	linkGood uint64 = iota
 	linkSuspected
 	linkSlow
-	linkRefused // the replica takes no more entries of this term
+	linkRefused // the replica accepts no more entries from this term's leader
 )
 
-// Times of slowLeaderCheck, in heartbeat timeouts.
+// These are the durations that slowLeaderCheck uses, as multiples of the heartbeat timeout.
 const (
-	findingTimeouts  = 3   // a finding is told to others for so long
-	refusalTimeouts  = 4   // a slow member's messages are refused for so long
-	recoveryTimeouts = 5   // a change has helped if the next leader is prompt for so long
-	allSlowTimeouts  = 30  // longest pause after the other links were slow, too
-	uselessTimeouts  = 600 // pause after a change that has not helped
+	findingTimeouts  = 3   // how long a replica reports a suspected or slow link to the others
+	refusalTimeouts  = 4   // how long the messages of a slow leader are refused
+	recoveryTimeouts = 5   // a change of leader has helped if the new leader answers promptly for this long
+	allSlowTimeouts  = 30  // the longest pause after finding that the other links are slow, too
+	uselessTimeouts  = 600 // the pause after a change of leader that has not helped
 )
 
-// busyLinkRate is in bytes a second. A leader that sends more to a follower is busy, not blocked.
+// busyLinkRate is a rate in bytes per second. If a leader sends more than this to a follower, its
+// link counts as busy rather than slow, and the leader is not replaced.
 const busyLinkRate = 128 << 10
 
-var errSlowLink = errors.New("the link of the sender is very slow: another member shall lead")
+var errSlowLink = errors.New("message refused because the sender's link is very slow: another member will be elected")
 
 // slowLeaderCheck makes the followers elect another leader if theirs is behind a very slow link.
 // SLOWLINKS.md has the rules.
@@ -53,12 +55,12 @@ type slowLeaderCheck struct {
 	replaced                 atomic.Value // id of the last leader that was refused
 
 	// These belong to run.
-	uselessUntil time.Time     // zero once the last change has helped
+	uselessUntil time.Time     // no new leader is replaced before this time; zero once the last change of leader has helped
 	lastLate     time.Time     // when a leader was last suspected
-	pause        time.Duration // the last one after the other links were slow, too
+	pause        time.Duration // the length of the last pause after the other links were slow, too
 }
 
-// timedTerm holds a term for some time. The zero value holds none.
+// timedTerm remembers a term for a limited time. The zero value holds no term.
 type timedTerm struct{ value atomic.Pointer[termUntil] }
 
 type termUntil struct {
@@ -80,14 +82,15 @@ func (t *timedTerm) isSet() bool {
 	return v != nil && time.Now().Before(v.until)
 }
 
-// commitDelay follows one log entry at a time, so that writes need not measure anything.
+// commitDelay estimates how long entries wait to be committed. It tracks one log entry at a time
+// when it is sampled, so the write path needs no measurements.
 type commitDelay struct {
 	mu          sync.Mutex
 	term, index uint64
 	since       time.Time
 }
 
-// sample returns a lower bound of how long the oldest entry has waited for a majority.
+// sample returns a lower bound on how long the oldest uncommitted entry has waited for a majority.
 func (d *commitDelay) sample(r *raft.Raft) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,8 +100,9 @@ func (d *commitDelay) sample(r *raft.Raft) time.Duration {
 	return time.Since(d.since)
 }
 
-// answer replies to controlLeaderLink. A leader suspects its own link if entries wait: on some slow
-// links small messages still pass at once.
+// answer replies to controlLeaderLink. A leader suspects its own link if its entries wait too long
+// for a majority. The followers cannot always tell, because some slow links still deliver small
+// messages promptly.
 func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
 	out, r := controlFrame{kind: controlLeaderLink | controlReply, id: f.id}, s.guard.Raft()
 	if r == nil {
@@ -127,12 +131,14 @@ func (s *slowLeaderCheck) run() {
 		if r == nil || len(all) < 3 || !slices.Contains(all, s.cfg.ID) {
 			continue
 		}
-		// A follower that has missed some heartbeats names no leader, but the others may need it.
+		// A follower forgets its leader after missing some heartbeats. Keep examining the last
+		// known leader of the term, because the other followers may need this replica's finding for
+		// a majority.
 		if now, named := r.CurrentTerm(), string(raftguard.Leader(r)); named != "" || now != term {
 			term, leader = now, named
 		}
 		if leader == s.cfg.ID {
-			s.uselessUntil = time.Time{} // the followers judge whether that has helped
+			s.uselessUntil = time.Time{} // this replica is the new leader, and only its followers can judge whether the change has helped
 		}
 		if leader == "" || leader == s.cfg.ID || s.refused.is(term) {
 			continue
@@ -157,7 +163,8 @@ func (s *slowLeaderCheck) isPrompt(leader string, term uint64) bool {
 	return ok && reply.answer == linkGood
 }
 
-// examine measures the link of a suspected leader, and refuses it if a majority finds it slow.
+// examine measures the link of a suspected leader, and replaces the leader if a majority finds the
+// link slow.
 func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 	probe := s.peers.newLinkProbe(leader)
 	s.suspected.set(term, findingTimeouts*s.timeout)
@@ -183,7 +190,7 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 	if !s.awaitMajority(probe, term, answersAtLeast(linkSlow), 2*s.timeout) {
 		return
 	}
-	if isAlive { // a node that has only restarted may lead again
+	if isAlive { // a completely silent leader may just have restarted, so do not avoid it in future
 		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", kv.NodeOf(leader), "term", term)
 		s.avoided.add(leader)
 		s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
@@ -191,8 +198,8 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 	s.replace(r, probe, term)
 }
 
-// replace refuses the leader, and calls an election if this replica can win it. If none does,
-// raft's own timeout follows.
+// replace starts to refuse the leader's messages, and starts an election if this replica can win
+// it. If no replica starts one, raft's own timeout triggers the election later.
 func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
 	leader, self := probe.suspect.id, s.cfg.ID
 	s.replaced.Store(leader)
@@ -204,7 +211,8 @@ func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
 		return
 	}
 	if instance := s.guard.Instance(); instance != nil && instance.Raft().CurrentTerm() == term {
-		// A candidate whose pre-votes were refused would wait for its timeout.
+		// If this replica is already a candidate whose pre-votes were refused, it would wait for
+		// its election timeout. Make it a follower first, so that it can start a new election now.
 		instance.EndCandidacy(leader, term)
 		s.elections.call(s.ctx, instance)
 	}
@@ -222,8 +230,8 @@ func (s *slowLeaderCheck) awaitMajority(probe linkProbe, term uint64, agrees agr
 	return true
 }
 
-// refuse answers a message of a slow member with an error, if it would keep or make it the leader.
-// For raft that is a lost message.
+// refuse answers a message from a slow member with an error if the message could keep that member
+// the leader or get it elected again. Raft treats the error like a lost message.
 func (s *slowLeaderCheck) refuse(rpc raft.RPC) (isRefused bool) {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:

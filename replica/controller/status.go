@@ -27,7 +27,8 @@ func (c *Controller) Shard() wire.Shard { return c.cfg.Shard }
 // made by a split depends on the split snapshot that its parent keeps.
 func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.Durable() }
 
-// HasCaughtUp reports whether the replica has once applied everything since it was opened.
+// HasCaughtUp reports whether the replica has caught up with the shard's committed entries at least
+// once since it was opened.
 func (c *Controller) HasCaughtUp() bool { return c.life.caughtUp.Load() }
 
 // IsVoter reports whether the replica has a vote in the newest configuration of its log.
@@ -41,11 +42,13 @@ func (c *Controller) FromSplit() bool { return c.fromSplit }
 // CheckFiles returns an error if files of the replica were deleted or replaced since it was opened.
 func (c *Controller) CheckFiles() error { return c.stores.CheckInPlace() }
 
-// NotCaughtUp is the reason of NotReady that lasts for as long as the shard has no majority.
+// NotCaughtUp is the reason that NotReady gives until the replica has caught up for the first time.
+// A replica cannot catch up while its shard has no majority.
 const NotCaughtUp = "has not caught up since its start"
 
-// NotReady returns the reasons why this node should get no requests; none if it is ready. A missing
-// leader is no reason: an election would empty the pool of every load balancer.
+// NotReady returns the reasons why this node should get no requests, or nil if it is ready. A
+// missing leader is not such a reason, because otherwise load balancers would take all nodes out of
+// service during every election.
 func (c *Controller) NotReady() []string {
 	var reasons []string
 	if err := c.life.failed(); err != nil {
@@ -85,7 +88,7 @@ func (c *Controller) Status() wire.NodeStatus {
 		s.Role = roleName(r.State())
 		s.Leader = c.Leader()
 		s.Term, s.CommitIndex, s.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
-		s.SnapshotIndex, _, _ = c.stores.Snapshots.Newest() // 0 if it can't be read
+		s.SnapshotIndex, _, _ = c.stores.Snapshots.Newest() // 0 if the snapshots cannot be read
 	}
 	return s
 }
@@ -106,16 +109,17 @@ func roleName(s raft.RaftState) string {
 // WatchHistoryBytes is how many bytes of changes the views keep.
 func (c *Controller) WatchHistoryBytes() uint64 { return c.cfg.Tuning.WatchHistoryBytes }
 
-// MemoryUsed is what the quota is compared with, in bytes: data, a snapshot that is being restored,
-// and what writes under way may add. Idempotency rows and the log cache do not count. They have
-// limits of their own, and deleting keys does not make them smaller: if they could fill the quota,
-// no put would ever be accepted again.
+// MemoryUsed returns the number of bytes that count against the memory quota: the data, a snapshot
+// that is being restored, and the reservations of writes in progress. Idempotency rows and the log
+// cache have limits of their own and do not count. Deleting keys does not shrink them, so if they
+// could fill the quota, a user would have no way to make room for puts.
 func (c *Controller) MemoryUsed() uint64 {
 	return c.quota.reserved.Load() + c.quota.held()
 }
 
-// ShardID identifies this shard among all that were ever made, also under the same names: it is a
-// hash of the disk ids of its first members. "" until all of them are known.
+// ShardID returns an id that distinguishes this shard from all others, even from a shard that was
+// created with the same cluster and node names. The id is a hash of the disk ids of the initial
+// members. It is "" until all of these disk ids are known.
 func (c *Controller) ShardID() string {
 	id := c.dialer.directory.Identity()
 	disks := make([]string, 0, len(c.cfg.Members))

@@ -10,19 +10,20 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// maxInheritedTime is how much of the time before its election a leader counts. It covers a
-// handover and a usual failover. Most of a long outage does not count, so that clients still find
-// their idempotency keys and can renew their leases afterwards.
+// maxInheritedTime limits how much of the time before its election a new leader adds to the state
+// machine's clock. The limit covers a leadership transfer and a typical failover. Most of a long
+// outage is not counted, so that afterwards clients still find their idempotency keys and can renew
+// their leases.
 const maxInheritedTime = 5 * time.Second
 
-// stopwatch measures the time that a leader adds to the state machine's clock. For each term it
-// starts when this replica last received or made an entry. All entries of earlier terms in its log
-// were made before that, so no time counts twice and no key expires early. Only the monotonic clock
-// is used.
+// stopwatch measures the time that a leader adds to the state machine's clock. In each term that
+// this replica leads, the stopwatch starts at the moment when the replica last received or created
+// an entry. All entries of earlier terms in its log were created before that moment, so no time is
+// counted twice and no key expires early. Only the monotonic clock is used.
 type stopwatch struct {
 	mu        sync.Mutex
-	lastEntry time.Time // no entry that this replica has was made later
-	term      uint64    // the last one that this replica led; 0: none
+	lastEntry time.Time // when this replica last received or created an entry
+	term      uint64    // the last term in which this replica was the leader, or 0
 	started   time.Time
 }
 
@@ -33,14 +34,15 @@ func (w *stopwatch) noteEntries() {
 	w.lastEntry = time.Now()
 }
 
-// stamp returns the reading for a new entry. ledTerm is the term that this replica leads; 0: none.
+// stamp returns the stopwatch reading for a new entry. ledTerm is the term in which this replica is
+// the leader, or 0 if it is not the leader.
 func (w *stopwatch) stamp(ledTerm uint64) store.Reading {
 	w.mu.Lock()
 	now := time.Now()
 	if ledTerm > w.term {
 		w.term, w.started = ledTerm, now.Add(-min(now.Sub(w.lastEntry), maxInheritedTime))
 	}
-	w.lastEntry = now // the entry may get into the log in a later term
+	w.lastEntry = now // even if ledTerm is 0, because the entry may still reach the log in a later term
 	w.mu.Unlock()
 	return w.read()
 }
@@ -60,7 +62,9 @@ type timedLog struct {
 	stopwatch *stopwatch
 }
 
-// StoreLogs implements raft.LogStore. Raft's own entries have no time, and one begins each term.
+// StoreLogs implements raft.LogStore. It tells the stopwatch only about commands. Raft's own
+// entries carry no time, and because one of them begins every term, counting them would discard the
+// time before the election.
 func (l timedLog) StoreLogs(entries []*raft.Log) error {
 	if slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogCommand }) {
 		l.stopwatch.noteEntries()

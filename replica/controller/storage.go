@@ -25,8 +25,9 @@ func (cfg *Config) directoryIdentity() raftstore.Identity {
 	if cfg.Disks != nil {
 		id.Disk, id.Peers = cfg.Disks[cfg.Node], map[string]string{}
 		for _, m := range cfg.Members {
-			// Only first replicas have the name of their node as id. A later one may have been made
-			// because the node has lost that disk.
+			// Disks is keyed by node name, so this finds only initial replicas, whose id is the
+			// name of their node. That is intended: a later replica may have been created because
+			// its node lost that disk.
 			if disk := cfg.Disks[m.ID]; m.ID != id.Node && disk != "" {
 				id.Peers[m.ID] = disk
 			}
@@ -35,21 +36,23 @@ func (cfg *Config) directoryIdentity() raftstore.Identity {
 	return id
 }
 
-// MakeDirectory makes the data directory of a replica durably, if it does not exist. Open does so,
-// too; a caller who has to note first that the directory exists makes it before.
+// MakeDirectory durably creates the data directory of a replica, unless it exists. Open does the
+// same. MakeDirectory is for callers that must record that the directory exists before they open
+// the replica.
 func MakeDirectory(cfg Config) error {
-	if err := cfg.validate(); err != nil { // a node with a replica that Open refuses does not start
+	if err := cfg.validate(); err != nil { // fail now: once the replica is recorded, a failing Open would keep the node from starting
 		return err
 	}
 	_, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
 	return err
 }
 
-// Prepare makes all files of a replica whose first state will be a split snapshot, and closes them.
-// So when the parent splits, the replica starts without waiting for the disk. MakeDirectory must
-// have made the directory. If the files are complete already, nothing is changed.
+// Prepare creates and closes all files of a replica whose initial state will be a split snapshot.
+// When the parent shard splits, the replica can then start without waiting for the disk.
+// MakeDirectory must have been called before. If the files are already complete, Prepare changes
+// nothing.
 func Prepare(cfg Config) error {
-	if !raftstore.HasIdentity(cfg.DataDir) { // a new directory would have forgotten its votes
+	if !raftstore.HasIdentity(cfg.DataDir) { // never recreate the directory, because the replica would forget its votes
 		return fmt.Errorf("data directory %s is gone: put the original back (never an older copy), or %s", cfg.DataDir, raftstore.DamageAdvice)
 	}
 	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
@@ -69,8 +72,8 @@ func Prepare(cfg Config) error {
 	return errors.Join(err, stores.Close(context.Background()))
 }
 
-// CheckPrepared is raftstore.Check for a replica that cannot be opened until its parent has the
-// split snapshot. Its directory must exist.
+// CheckPrepared runs raftstore.Check on a prepared replica, which cannot be opened until its parent
+// shard provides the split snapshot. The replica's directory must exist.
 func CheckPrepared(cfg Config) error {
 	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
 	if err != nil {
@@ -97,7 +100,8 @@ func (c *Controller) openStorage() (err error) {
 		c.unobserve()
 		return err
 	}
-	// Not when raft starts: there an error ends the node, and here the caller can try again.
+	// Mark the directory as formed here rather than when raft starts. An error at that point would
+	// stop the node, whereas here the caller can try again.
 	if err := c.dialer.directory.SetFormed(); err != nil {
 		c.unobserve()
 		return errors.Join(err, c.stores.Close(c.ctx))
@@ -106,9 +110,9 @@ func (c *Controller) openStorage() (err error) {
 	return nil
 }
 
-// makePrivate removes the permissions of other users. If that fails the node still starts: a
-// volume may belong to root and be shared by its group, and some file systems have no modes. Files
-// that the node makes itself are private there, too.
+// makePrivate removes other users' permissions from the data directory. The node starts even if
+// that fails, because a volume may belong to root and be shared through its group, and some file
+// systems have no permission bits. The files that the node creates itself are private in any case.
 func (c *Controller) makePrivate() {
 	if err := raftstore.MakePrivate(c.cfg.DataDir); err != nil {
 		c.log.Warn("other users may have access to the data directory, and its permissions could not be changed: make this process's user the owner of the directory and of all files in it",
@@ -116,8 +120,8 @@ func (c *Controller) makePrivate() {
 	}
 }
 
-// firstState is a split snapshot as the log of the new shard needs it; nil without a split
-// snapshot.
+// firstState converts a split snapshot into the initial state that the new shard's stores need. It
+// returns nil if split is nil.
 func firstState(split *store.SplitSnapshot) *raftstore.FirstState {
 	if split == nil {
 		return nil
@@ -126,22 +130,23 @@ func firstState(split *store.SplitSnapshot) *raftstore.FirstState {
 	for _, id := range split.Members {
 		members = append(members, wire.Member{ID: id})
 	}
-	machine := store.NewFromSplitSnapshot(split) // takes no copy of the rows
+	machine := store.NewFromSplitSnapshot(split) // does not copy the rows
 	return &raftstore.FirstState{
 		Index: machine.View().Index(), Term: machine.View().Term(), Configuration: raft.Configuration{Servers: initialServers(members)},
 		Open: func() (io.ReadCloser, int64, error) { return openView(machine.View()) },
 	}
 }
 
-// openView gives a view as it is in a snapshot, and its size in bytes, without a copy of it: it is
-// encoded twice.
+// openView returns a reader for the snapshot encoding of a view, and the size of that encoding in
+// bytes. To avoid holding the encoding in memory, it encodes the view twice: once to count the
+// bytes, and once for the reader.
 func openView(view *store.View) (io.ReadCloser, int64, error) {
 	var size countingWriter
 	if err := view.WriteSnapshot(&size); err != nil {
 		return nil, 0, err
 	}
 	state, writer := io.Pipe()
-	go func() { _ = writer.CloseWithError(view.WriteSnapshot(writer)) }() // ends at the latest when state is closed
+	go func() { _ = writer.CloseWithError(view.WriteSnapshot(writer)) }() // the goroutine ends when state is closed, at the latest
 	return state, int64(size), nil
 }
 

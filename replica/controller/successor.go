@@ -12,43 +12,47 @@ import (
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
-// A leader whose disk fails or stalls sends no more messages (guard G7, failed disk), and the
-// others would elect a new leader after --heartbeat-timeout. To save that time, it first tells the
-// best of them to start an election now, by raft's TimeoutNow message. It can't use raft's own
-// leadership transfer: that needs raft's main loop, which waits for the disk, and first replicates
-// entries.
+// A leader whose disk fails or stalls stops sending messages (guard G7, failed disk), so the
+// followers would elect a new leader after --heartbeat-timeout. To save that time, the leader first
+// sends raft's TimeoutNow message to the best follower, which starts an election immediately.
+// Raft's own leadership transfer is of no use here: it needs raft's main loop, which is blocked on
+// the disk, and it replicates entries first.
 //
-// The message can't harm the data, since the others still compare logs before they vote. But it
-// could depose a healthy leader, or make leaders follow each other quickly while all disks are
-// slow. Therefore
+// The message cannot harm the data, because voters still compare logs before they vote. But it
+// could depose a healthy leader, or cause rapid changes of leader while all disks are slow. These
+// rules prevent that:
 //
-//   - a leader sends it once in a term, and only if an entry of its term was applied: so each term
-//     makes progress;
-//   - if no write has failed yet, only a leader of more than 2 x DiskStallTimeout sends it;
-//   - it is not sent if no write is slow any more once the successor is chosen: that node may lack
-//     the entry that was slow, and would depose the leader without winning the election;
-//   - only a voter of the same term gets it, and nobody if some voter is in a later term: the
-//     sender may have been paused, and not know of a later leader;
-//   - a node that follows a leader, or leads, ignores it from others (see raftguard).
+//   - A leader sends the message only once per term, and only after it has applied an entry of that
+//     term. So every term makes progress.
+//   - If writes are slow but none has failed, a leader sends the message only after it has led for
+//     more than twice DiskStallTimeout.
+//   - The message is not sent if the slow write has finished by the time the successor is chosen.
+//     The successor may lack that entry, and would then depose the leader without winning the
+//     election.
+//   - The message goes only to a voter in the sender's term, and is not sent at all if any voter is
+//     in a later term. The sender may have been paused, and may not know of a newer leader.
+//   - A replica that knows a leader ignores the message from any other sender (see raftguard).
 //
-// If the message is lost, or the election fails, the others time out as usual.
+// If the message is lost or the election fails, the followers time out as usual.
 
-// successors chooses the next leader, and calls it when the disk of this one fails.
+// successors chooses the next leader, and tells it to take over when this leader's disk fails.
 type successors struct {
 	*env
 	role    *role
 	peers   *controlPeers
 	avoided *slowMembers
-	// the newest term in which this node, as its leader, told another one to take over
+	// timeoutNowTerm is the newest term in which this replica, as the leader, told another replica
+	// to take over.
 	timeoutNowTerm atomic.Uint64
 }
 
-// sendTimeoutNow tells another voter to take over, if this node leads. It returns at once; the work
-// goes on in a goroutine for at most HeartbeatTimeout/4 and two RPCTimeouts, and Close does not
-// wait for it.
+// sendTimeoutNow tells another voter to take over, if this replica is the leader. It returns
+// immediately. The work continues in a goroutine, which runs for at most HeartbeatTimeout/4 plus
+// two RPCTimeouts, and for which Close does not wait.
 func (s *successors) sendTimeoutNow() { s.sendTimeoutNowIf(func() bool { return true }) }
 
-// sendTimeoutNowIf is sendTimeoutNow, but asks isNeeded when the successor is chosen.
+// sendTimeoutNowIf is like sendTimeoutNow, but sends the message only if isNeeded still returns
+// true after the successor has been chosen.
 func (s *successors) sendTimeoutNowIf(isNeeded func() bool) {
 	instance := s.guard.Instance()
 	if instance == nil {
@@ -69,21 +73,23 @@ func (s *successors) sendTimeoutNowIf(isNeeded func() bool) {
 	go s.tellBest(instance, term, isNeeded)
 }
 
-// lastEntryTime lets followers store the last entry before their logs are compared. It was sent
-// while its write failed, so perhaps only to one of them, and then only that one can win.
+// lastEntryTime is how long the followers get to store the leader's last entry before their logs
+// are compared. The leader was sending that entry when its own write failed, so the entry may have
+// reached only one follower, and then only that follower can win the election.
 const lastEntryTime = 20 * time.Millisecond
 
 func (s *successors) tellBest(instance *raftguard.Instance, term uint64, isNeeded func() bool) {
 	start := time.Now()
-	// after that the first follower times out by itself
+	// Limit the search for a successor to this time. If it took longer, it would save little over
+	// the first follower's own timeout.
 	soon := s.cfg.Tuning.HeartbeatTimeout / staggerDivisor
 	ctx, cancel := context.WithTimeout(s.ctx, soon)
 	defer cancel()
 	await.Sleep(ctx, min(soon/4, lastEntryTime))
 	to, err := s.best(ctx, term)
 	if !isNeeded() {
-		s.timeoutNowTerm.CompareAndSwap(term, term-1) // the next slow write may need it
-		s.log.Info("a log write was slow, but has ended: this node goes on leading", "term", term)
+		s.timeoutNowTerm.CompareAndSwap(term, term-1) // allow another attempt in this term, in case a later write is slow
+		s.log.Info("a log write was slow, but has ended: this node remains the leader", "term", term)
 		return
 	}
 	if err == nil {
@@ -96,9 +102,9 @@ func (s *successors) tellBest(instance *raftguard.Instance, term uint64, isNeede
 	s.log.Info("this leader's disk is not ok: another node was told to take over", "term", term, "to", to, "took", time.Since(start))
 }
 
-// best asks all voters and returns the one with the longest log among those that could
-// lead and are in this term. It decides by the answers that arrive within ConfirmTimeout. If a
-// voter is in a later term it returns an error: this leader is deposed.
+// best asks all other voters for their status, and returns the one with the longest log among those
+// that are in term and fit to lead. It uses the answers that arrive within ConfirmTimeout. It
+// returns an error if any voter is in a later term, because then this leader has been deposed.
 func (s *successors) best(ctx context.Context, term uint64) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
@@ -117,11 +123,11 @@ func (s *successors) best(ctx context.Context, term uint64) (string, error) {
 		select {
 		case a := <-answers:
 			if a.ok && a.reply.term > term {
-				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is of a later term of shard %s: look at cluster status", kv.NodeOf(a.id), s.shardText))
+				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is already in a later term of shard %s: look at cluster status", kv.NodeOf(a.id), s.shardText))
 			}
 			couldLead := a.ok && a.reply.answer == controlYes && a.reply.term == term
 			if s.avoided.has(a.id) {
-				a.reply.index = 0 // the last choice
+				a.reply.index = 0 // choose a member with a slow link only if there is no other
 			}
 			if couldLead && (best == "" || a.reply.index > longest) {
 				best, longest = a.id, a.reply.index

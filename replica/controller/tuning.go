@@ -8,9 +8,9 @@ import (
 	"github.com/kvorum/kvorum/replica/internal/journal"
 )
 
-// Tuning holds every knob of Raft and of ours. The struct tags are the flags of `kvorum serve`:
-// name, default and help stand here once. DefaultTuning gives the same defaults to programs that
-// don't parse flags (a test compares them).
+// Tuning holds all tuning parameters of Raft and of the controller. The struct tags define the
+// name, default and help text of the corresponding flags of `kvorum serve`. DefaultTuning returns
+// the same defaults for programs that parse no flags; a test checks that the two agree.
 type Tuning struct {
 	HeartbeatTimeout   time.Duration `name:"heartbeat-timeout" default:"1s" group:"raft" help:"A follower without a leader for this long starts an election."`
 	ElectionTimeout    time.Duration `name:"election-timeout" default:"1s" group:"raft" help:"A candidate that does not win within this time tries again."`
@@ -19,13 +19,13 @@ type Tuning struct {
 	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" hidden:"" help:"I/O deadline of one Raft message; snapshots get more, depending on their size."`
 	MaxAppendEntries   int           `name:"max-append-entries" default:"0" hidden:"" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, depending on the available memory."`
 
-	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" hidden:"" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
-	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" hidden:"" help:"A snapshot is due after this many new log entries. In a large shard it is multiplied by the number of full 256 MiB of data."`
-	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" hidden:"" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. When writes pause, half as many are enough. In a large shard it is multiplied by the number of full 256 MiB of data."`
+	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" hidden:"" help:"How often to check whether a snapshot is due (the actual interval is random, between one and two times this value)."`
+	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" hidden:"" help:"A snapshot is due after this many new log entries. A large shard multiplies this value by its data size in units of 256 MiB, rounded down."`
+	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" hidden:"" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. When writes pause, half as many are enough. A large shard multiplies this value by its data size in units of 256 MiB, rounded down."`
 	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" hidden:"" help:"The log may always grow to this size, however small the data is."`
 	SnapshotRetain    int           `name:"snapshot-retain" default:"2" hidden:"" help:"Snapshots to keep."`
 	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" hidden:"" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
-	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" hidden:"" help:"Limit of trailing-logs in bytes. Half the size of the data is a limit, too."`
+	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" hidden:"" help:"Maximum size in bytes of the entries that trailing-logs keeps. They are also limited to half the size of the data."`
 	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" hidden:"" help:"Memory for the newest log entries on their way to followers. The replicas of a node share it. 0: up to 16 MiB, depending on the available memory."`
 
 	BatchOperations int           `name:"batch-operations" default:"512" hidden:"" help:"Operations in one log entry."`
@@ -38,13 +38,13 @@ type Tuning struct {
 
 	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" hidden:"" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
 
-	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" hidden:"" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
+	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" hidden:"" help:"Time limit for a log write. After half of this time a leader hands over leadership. After the full time the node sends no Raft messages until the write ends."`
 	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" hidden:"" help:"How often a full disk is tried again."`
-	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" hidden:"" help:"Kept in a file and freed when the disk is full, so that votes and terms can still be stored."`
+	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" hidden:"" help:"Disk space that is reserved in a file and freed when the disk is full, so that votes and terms can still be stored."`
 	JournalBytes      uint64        `name:"journal-bytes" default:"67108864" hidden:"" help:"Size of a new journal, which has the newest log entries of all replicas of the node."`
 }
 
-// DefaultTuning is what the flags default to.
+// DefaultTuning returns the defaults of the flags.
 func DefaultTuning() Tuning {
 	return Tuning{
 		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLeaseTimeout: time.Second,
@@ -57,20 +57,22 @@ func DefaultTuning() Tuning {
 	}
 }
 
-// WithMemory sets what is 0 and depends on memory. bytes is what log entries on their way may take
-// in all, with their copies: those in flight, messages to followers, and the cache.
+// WithMemory fills in the settings whose defaults depend on the available memory, if they are 0.
+// bytes is the total memory for log entries in transit, including all copies: entries in flight,
+// messages to followers, and the log cache.
 func (t Tuning) WithMemory(bytes uint64) Tuning {
 	if t.LogCacheBytes == 0 {
 		t.LogCacheBytes = min(bytes/4, 16<<20)
 	}
 	if t.MaxAppendEntries == 0 {
-		// Raft reads so many for each message, and an entry may have more than a megabyte.
+		// Raft reads this many entries into memory for each message, and one entry can be larger
+		// than a megabyte.
 		t.MaxAppendEntries = int(max(4, min(bytes>>22, 64)))
 	}
 	return t
 }
 
-// Validate says in one error everything that is wrong.
+// Validate checks all settings, and returns one error that lists every problem.
 func (t Tuning) Validate() error {
 	var errs []error
 	refuse := func(bad bool, format string, a ...any) {

@@ -10,17 +10,22 @@ import (
 )
 
 const (
-	// minEntryGap is the least time between two entries in flight that are not full. With a shorter
-	// round trip, waiting for the last entry is faster: fewer and larger entries need less CPU.
+	// minEntryGap is the minimum time between two entries that are in flight together and are not
+	// full. If the round trip is shorter than this, it is faster to wait for the previous entry,
+	// because fewer and larger entries need less CPU.
 	minEntryGap = 2 * time.Millisecond
-	// maxEntriesPerRoundTrip: on average a write waits for half a gap, 3% of the round trip.
+	// maxEntriesPerRoundTrip limits how many entries are proposed during one round trip. On average
+	// a write then waits for half of the gap between two entries, which is 3% of the round trip.
 	maxEntriesPerRoundTrip = 16
-	// extraEntries may be in flight beyond the window, if they are full or urgent.
+	// extraEntries is how many entries may be in flight beyond the window, provided that they are
+	// full or urgent.
 	extraEntries = 3
 
-	// pingInterval is the time between two measurements of a leader that proposes entries.
+	// pingInterval is how often a leader measures the round trips to its voters while it proposes
+	// entries.
 	pingInterval = 100 * time.Millisecond
-	// keptSamples: a link that has become longer is noticed after so many measurements.
+	// keptSamples is how many measurements are kept. Their minimum counts as the round trip, so it
+	// takes this many measurements to notice that a link has become slower.
 	keptSamples = 64
 )
 
@@ -31,8 +36,9 @@ type window struct {
 	gap     time.Duration
 }
 
-// windowFor spreads entries over a round trip. A follower syncs each message before it reads the
-// next one, so entries that come faster than a disk writes would only wait there.
+// windowFor returns a window that spreads entries evenly over a round trip. The gap is at least the
+// duration of a disk write, because a follower syncs each message before it reads the next one, so
+// faster entries would only queue up at the follower.
 func windowFor(roundTrip, write time.Duration) window {
 	gap := max(minEntryGap, roundTrip/maxEntriesPerRoundTrip, write)
 	return window{entries: 1 + int(roundTrip/gap), gap: gap}
@@ -50,25 +56,26 @@ func (s samples) median() time.Duration {
 	return slices.Sorted(slices.Values(s))[len(s)/2]
 }
 
-// windowMeter measures what the window depends on. A round trip is the minimum over recent pings.
-// They wait neither for raft nor for a disk, and some of them not for a busy CPU. The zero value
-// allows one entry.
+// windowMeter measures the round-trip and disk write times on which the window depends. The
+// round-trip time is the minimum over recent pings. Pings wait neither for raft nor for a disk, and
+// taking the minimum filters out those that waited for a busy CPU. The zero value allows one entry
+// in flight.
 type windowMeter struct {
 	majority atomic.Pointer[window]
-	pinged   time.Time // belongs to the caller of measure
+	pinged   time.Time // when pings were last sent; used only by the goroutine that calls measure
 
 	mu     sync.Mutex
-	voters map[string]*voterLink // the others, by id
-	writes samples               // of this replica's log, as an estimate for those of the others
+	voters map[string]*voterLink // the other voters, by replica id
+	writes samples               // durations of this replica's log writes, as an estimate for those of the other voters
 }
 
 type voterLink struct {
-	pings     samples // none if the last one has failed
+	pings     samples // recent round-trip times; empty if the last ping failed
 	isPinging bool
 	window    window
 }
 
-// window is that of the nearest majority.
+// window returns the window for the round trip to the nearest majority of the voters.
 func (m *windowMeter) window() window {
 	if w := m.majority.Load(); w != nil {
 		return *w
@@ -76,8 +83,9 @@ func (m *windowMeter) window() window {
 	return windowFor(0, 0)
 }
 
-// messagesInFlight is how many replication messages a member may have to answer. One more than its
-// window keeps it busy. Later entries share a message, and so a sync.
+// messagesInFlight returns how many replication messages to a member may be unanswered at once. One
+// message more than the member's window is enough to keep it busy. Entries that have to wait are
+// combined into one message, and so need only one sync.
 func (m *windowMeter) messagesInFlight(id string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -105,7 +113,8 @@ func (m *windowMeter) measure(peers *controlPeers) {
 	}
 }
 
-// beginPings forgets former voters, and returns those that owe no reply.
+// beginPings updates the set of voters, and returns those that should be pinged now because they
+// have no unanswered ping.
 func (m *windowMeter) beginPings(voters []*controlPeer) (due []*controlPeer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -138,7 +147,7 @@ func (m *windowMeter) notePing(id string, took time.Duration, ok bool) {
 	m.updateMajority()
 }
 
-// updateMajority needs mu.
+// updateMajority recomputes the window of the nearest majority. The caller holds mu.
 func (m *windowMeter) updateMajority() {
 	links := slices.DeleteFunc(slices.Collect(maps.Values(m.voters)), func(l *voterLink) bool { return len(l.pings) == 0 })
 	slices.SortFunc(links, func(a, b *voterLink) int { return cmp.Compare(slices.Min(a.pings), slices.Min(b.pings)) })

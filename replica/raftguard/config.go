@@ -13,24 +13,28 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// StateMachine is raft's state machine, with what the guards need to know of it.
+// StateMachine is raft's state machine, extended by the methods that the guards need.
 type StateMachine interface {
 	raft.BatchingFSM
-	// AppliedIndex is the last entry that readers see. Raft's own applied index runs ahead of it.
+	// AppliedIndex returns the index of the last entry whose effect readers can see. Raft's own
+	// applied index can be higher.
 	AppliedIndex() uint64
 	// Restores returns how many snapshots were restored, and whether one is being restored now.
 	Restores() (count uint64, isRunning bool)
-	// CheckSnapshot returns an error if a snapshot up to lastIndex could not be restored.
+	// CheckSnapshot reads a snapshot that claims to end at lastIndex, and returns an error if
+	// restoring it would fail.
 	CheckSnapshot(content io.Reader, lastIndex uint64) error
 }
 
-// Config describes the raft instances of one replica. Raft's addresses are replica ids.
+// Config configures the raft instances of one replica. Replica ids also serve as raft's server
+// addresses.
 type Config struct {
 	Raft    raft.Config
 	FSM     StateMachine
-	Members []raft.Server // the initial ones, which are written into an empty log
-	Joins   bool          // the shard exists, and its leader sends the members
-	// HasFirstState: FSM starts with data that is in no snapshot yet. See raftstore.FirstState.
+	Members []raft.Server // the initial members, which are written into an empty log
+	Joins   bool          // the shard already exists, so the members come from its leader instead
+	// HasFirstState is true if FSM starts with data from a split that is not in any snapshot yet.
+	// See raftstore.FirstState.
 	HasFirstState bool
 
 	DataDir          string // for error messages
@@ -40,21 +44,22 @@ type Config struct {
 	DiskStallTimeout time.Duration
 
 	Dial func(ctx context.Context, id string) (net.Conn, error)
-	// Refuse may answer an incoming message itself. It reports whether it has.
+	// Refuse is called for incoming messages before raft sees them. It returns true if it has
+	// answered the message itself, which then does not reach raft.
 	Refuse          func(raft.RPC) bool
 	RPCTimeout      time.Duration
-	RetryWindow     time.Duration // a message of an election is repeated if it fails within this time
-	MaxMessageBytes int64         // snapshots may be longer, as they go to the disk
+	RetryWindow     time.Duration // an election message is retried if it fails within this time
+	MaxMessageBytes int64         // limits incoming messages, except for the content of snapshots, which is streamed to disk
 	// MessagesInFlight is how many replication messages to a member may be unanswered now.
 	MessagesInFlight func(id string) int
 
-	Fail                   func(error) // gets errors after which the node must end
+	Fail                   func(error) // is called with errors after which the node must stop
 	Logger                 *slog.Logger
 	LateSnapshots, Repairs interface{ Inc() }
 }
 
-// NewLogger writes raft's log to ours, one level lower: raft warns of what happens in every
-// cluster every day.
+// NewLogger returns a logger for raft that writes to log. It lowers the level of each message by
+// one step, because raft warns about events that are routine in any cluster.
 func NewLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Off})
 	l.RegisterSink(raftSink{log})
@@ -67,7 +72,7 @@ type raftSink struct{ log *slog.Logger }
 func (s raftSink) Accept(name string, level hclog.Level, message string, args ...any) {
 	to := slog.LevelDebug
 	switch {
-	case message == "found temporary snapshot": // the one that is being written
+	case message == "found temporary snapshot": // harmless: this is the snapshot that is being written
 	case level >= hclog.Error:
 		to = slog.LevelWarn
 	case level >= hclog.Warn:

@@ -11,11 +11,13 @@ import (
 )
 
 const (
-	// maxPendingBytes is how much may be pending before the next write waits for the disk.
+	// maxPendingBytes limits the size of the pending entries. Once it is reached, StoreLogs waits
+	// for the disk.
 	maxPendingBytes = 2 << 20
 	// entryOverheadBytes is roughly the memory of an entry besides its data.
 	entryOverheadBytes = 256
-	// allEntries is an index after the end of each log.
+	// allEntries is an index beyond the end of any log, so sync(allEntries) syncs every pending
+	// entry.
 	allEntries = math.MaxUint64
 )
 
@@ -25,15 +27,15 @@ type earlyLog struct {
 	raft.LogStore
 	raft     *lateRaft
 	appended *await.Broadcast // fires when the log has new entries, pending or not
-	due      await.Signal     // run has entries to write
+	due      await.Signal     // tells run that there are entries to write
 
 	mu struct {
 		sync.Mutex
-		pending   []*raft.Log // they follow the last entry of LogStore
+		pending   []*raft.Log // entries that are not synced yet; they follow the last entry of LogStore
 		isWriting bool
 		isClosed  bool
 	}
-	written sync.Cond // with mu: a write has ended
+	written sync.Cond // signals that a write has finished; its lock is mu
 }
 
 func newEarlyLog(stored raft.LogStore, started *lateRaft, appended *await.Broadcast) *earlyLog {
@@ -42,13 +44,13 @@ func newEarlyLog(stored raft.LogStore, started *lateRaft, appended *await.Broadc
 	return l
 }
 
-// run writes pending entries until stop is closed. When it returns, no write is under way and none
-// will begin: the log may be closed, or get another raft instance (R4).
+// run writes pending entries until stop is closed. After it returns, no write is in progress and no
+// write will begin, so the log can be closed or handed to another raft instance (rule R4).
 func (l *earlyLog) run(stop <-chan struct{}) {
 	for {
 		select {
 		case <-l.due:
-			_ = l.sync(allEntries) // whoever needs the entries tries again, and gets the error
+			_ = l.sync(allEntries) // after an error, the next caller that needs the entries retries the write and gets the error
 		case <-stop:
 			l.close()
 			return
@@ -68,8 +70,8 @@ func (l *earlyLog) close() {
 // StoreLog implements raft.LogStore.
 func (l *earlyLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs implements raft.LogStore. Only raft's main loop calls it, so role and members do not
-// change meanwhile.
+// StoreLogs implements raft.LogStore. Only raft's main loop calls it, so neither the replica's role
+// nor the members can change during the call.
 func (l *earlyLog) StoreLogs(entries []*raft.Log) error {
 	defer l.appended.Fire()
 	if l.mayReturnEarly(entries) && l.addPending(entries) {
@@ -82,7 +84,8 @@ func (l *earlyLog) StoreLogs(entries []*raft.Log) error {
 	return l.LogStore.StoreLogs(entries)
 }
 
-// mayReturnEarly reports whether the entries cannot be committed without a follower's reply (R1).
+// mayReturnEarly reports whether StoreLogs may return before the entries are synced. That is safe
+// only if they cannot be committed without a follower's reply, which holdReply can delay (rule R1).
 func (l *earlyLog) mayReturnEarly(entries []*raft.Log) bool {
 	r := l.raft.Load()
 	if r == nil || r.State() != raft.Leader {
@@ -94,7 +97,8 @@ func (l *earlyLog) mayReturnEarly(entries []*raft.Log) bool {
 	return len(Voters(r.GetConfiguration().Configuration().Servers)) > 1
 }
 
-// addPending reports false if too much is pending already.
+// addPending appends entries to the pending entries. It returns false, and adds nothing, if
+// maxPendingBytes is already reached.
 func (l *earlyLog) addPending(entries []*raft.Log) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +113,8 @@ func (l *earlyLog) addPending(entries []*raft.Log) bool {
 	return true
 }
 
-// sync returns nil when no entry up to index is pending. It writes them itself if nobody else does.
+// sync waits until all pending entries up to index are on disk. It writes them itself unless
+// another goroutine is already writing.
 func (l *earlyLog) sync(index uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,8 +131,9 @@ func (l *earlyLog) sync(index uint64) error {
 	return nil
 }
 
-// writePending releases mu, which the caller holds, while it writes. After an error the entries
-// stay pending, because raft takes them for a part of its log (R5).
+// writePending writes all pending entries. The caller holds mu, which is released during the write.
+// After an error the entries stay pending, because raft already considers them part of its log
+// (rule R5).
 func (l *earlyLog) writePending() error {
 	entries := slices.Clone(l.mu.pending)
 	l.mu.isWriting = true
@@ -142,17 +148,20 @@ func (l *earlyLog) writePending() error {
 	return err
 }
 
-// holdReply returns when raft may see a follower's reply (R2). If the entries cannot be written, it
-// changes the reply so that the leader steps down (R5). Raft does not take over that reply's term.
+// holdReply delays a follower's successful reply until the acknowledged entries are also synced on
+// this leader (rule R2). If they cannot be written, it replaces the reply with one from a higher
+// term, which makes the leader step down (rule R5). Raft does not adopt the term of that reply.
 func (l *earlyLog) holdReply(request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) {
 	if reply.Success && l.sync(lastIndexOf(request)) != nil {
 		*reply = raft.AppendEntriesResponse{Term: request.Term + 1}
 	}
 }
 
-// refuseUnsynced syncs the pending entries that a reply to another leader could acknowledge, or
-// refuses its message (R3). Raft does not store entries that it finds in its log. Entries that
-// become pending after this call are newer than the message, so it does not have them.
+// refuseUnsynced handles a message from another leader. Raft acknowledges entries that it finds in
+// its log without storing them again, so the pending entries that the message covers must be synced
+// first (rule R3). If that fails, refuseUnsynced refuses the message and returns true. Entries that
+// become pending after this call do not matter, because they are newer than the message and cannot
+// be part of it.
 func (l *earlyLog) refuseUnsynced(rpc raft.RPC) bool {
 	var err error
 	switch request := rpc.Command.(type) {
@@ -168,13 +177,15 @@ func (l *earlyLog) refuseUnsynced(rpc raft.RPC) bool {
 	return err != nil
 }
 
-// lastIndexOf is the index up to which a follower that accepts the message has the leader's log.
+// lastIndexOf returns the index up to which a follower's log matches the leader's log once the
+// follower has accepted the message.
 func lastIndexOf(request *raft.AppendEntriesRequest) uint64 {
 	return request.PrevLogEntry + uint64(len(request.Entries))
 }
 
-// DeleteRange implements raft.LogStore. It also syncs the entry after the range: without it the
-// store would take a compaction for a deletion of its end (R4).
+// DeleteRange implements raft.LogStore. It first syncs the range and the entry after it (rule R4).
+// If that entry were still pending, the range would reach the end of the stored log, and the store
+// would mistake a compaction for a truncation.
 func (l *earlyLog) DeleteRange(low, high uint64) error {
 	if err := l.sync(high + 1); err != nil {
 		return err

@@ -9,9 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// refusePreVote refuses pre-votes while a vote could not be stored (guard G7, failed disk). A
-// pre-vote says "you would get my vote". If the vote then fails, the candidate has used its own
-// vote of that term for nothing, and another candidate must wait for the next term.
+// refusePreVote refuses pre-votes while this replica is unable to store a vote (guard G7, failed
+// disk). A pre-vote promises "you would get my vote". If the real vote then failed, the candidate
+// would have wasted its own vote in that term, and other candidates would have to wait for the next
+// term.
 func (t *transport) refusePreVote(rpc raft.RPC) bool {
 	if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); !ok || t.cfg.Disk.StoresVotes() {
 		return false
@@ -20,16 +21,17 @@ func (t *transport) refusePreVote(rpc raft.RPC) bool {
 	return true
 }
 
-// openVote changes a request for a vote so that raft does not refuse it for a reason that could
-// leave the shard without a leader for good (guard G9, refused vote):
+// openVote modifies a vote or pre-vote request so that raft does not refuse it for either of two
+// reasons, each of which could leave the shard without a leader forever (guard G9, refused vote):
 //
-//   - The candidate is no voter in the configuration that this replica knows. It may be old. Raft
-//     as it was published does not ask: the logs decide.
-//   - This replica is a learner in its own log, and the log is longer than the candidate's. It can
-//     neither stand itself nor let others win. No entry was ever acknowledged with its help in a
-//     configuration in which it does not vote, so its log need not count.
+//   - The candidate is not a voter in the configuration that this replica knows. That configuration
+//     may be out of date. The Raft paper has no such check, and only compares the logs.
+//   - This replica is a learner according to its own log, and its log is longer than the
+//     candidate's. It could then neither be elected itself nor let another replica win. Its log can
+//     safely be ignored, because a learner does not count for the majority that commits an entry.
 //
-// The model in sim/internal/protocol finds a sequence for each, with one lost disk.
+// For each case, the model in sim/internal/protocol finds a sequence of events that leads to it
+// with only one lost disk.
 func (t *transport) openVote(rpc raft.RPC) {
 	switch rpc.Command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
@@ -40,18 +42,18 @@ func (t *transport) openVote(rpc raft.RPC) {
 	ignoreLostLeader(r, rpc.Command)
 	learns := t.learns(r)
 	if learns {
-		t.awaitMainLoop() // it may be storing this replica's promotion, and entries that count
+		t.awaitMainLoop() // raft may just be storing this replica's promotion, followed by entries that it acknowledges as a voter
 		learns = t.learns(r)
 	}
 	switch request := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
-		request.ID = nil // without one raft does not compare
+		request.ID = nil // without an ID, raft does not check whether the candidate is a known voter
 		if learns {
 			request.LastLogTerm, request.LastLogIndex = max(request.LastLogTerm, request.Term), math.MaxUint64
 		}
 	case *raft.RequestPreVoteRequest:
 		if known := Voters(r.GetConfiguration().Configuration().Servers); len(known) > 0 {
-			request.ID = []byte(known[0]) // raft compares always, and looks at nothing else of it
+			request.ID = []byte(known[0]) // raft always checks the ID of a pre-vote, but uses it for nothing else, so name any known voter
 		}
 		if learns {
 			request.LastLogTerm, request.LastLogIndex = max(request.LastLogTerm, request.Term), math.MaxUint64
@@ -64,9 +66,10 @@ func (t *transport) learns(r *raft.Raft) bool {
 	return slices.Contains(WithSuffrage(r.GetConfiguration().Configuration().Servers, raft.Nonvoter), string(t.cfg.Raft.LocalID))
 }
 
-// ignoreLostLeader changes a request for a vote so that a candidate does not refuse it because it
-// "has a leader" (guard G16, lost leader). A snapshot of the same term names a leader to a
-// candidate, and only a follower notices when that leader is gone.
+// ignoreLostLeader modifies a vote or pre-vote request so that this replica, while it is a
+// candidate, does not refuse the request on the grounds that it "has a leader" (guard G16, lost
+// leader). When a candidate receives a snapshot in its own term, raft records the sender as the
+// leader. But only followers notice when a leader is gone, so the candidate would never forget it.
 func ignoreLostLeader(r *raft.Raft, command any) {
 	leader, _ := r.LeaderWithID()
 	if leader == "" || r.State() != raft.Candidate {
@@ -76,7 +79,7 @@ func ignoreLostLeader(r *raft.Raft, command any) {
 	case *raft.RequestVoteRequest:
 		request.LeadershipTransfer = true
 	case *raft.RequestPreVoteRequest:
-		request.Addr = []byte(leader) // raft compares it with the leader, and stores nothing
+		request.Addr = []byte(leader) // raft only compares this address with the leader's, and does not store it
 	}
 }
 
@@ -105,10 +108,10 @@ func (t *transport) requestVoteWithRetry(call func() error) error {
 	})
 }
 
-// retryQuickFailure repeats a request that failed at once. The connections that are kept for
-// requests are rarely used for votes, and one that has died shows it only now. A lost vote costs
-// one or two election timeouts. Asking twice is harmless: a voter gives the same candidate the same
-// vote.
+// retryQuickFailure repeats a request that failed within the given time. Elections are rare, so a
+// pooled connection may have died long ago without anybody noticing, and a lost vote costs one or
+// two election timeouts. Asking twice is harmless, because a voter gives the same candidate the
+// same answer.
 func retryQuickFailure(within time.Duration, call func() error) error {
 	for began, tries := time.Now(), 1; ; tries++ {
 		err := call()
@@ -118,13 +121,16 @@ func retryQuickFailure(within time.Duration, call func() error) error {
 	}
 }
 
-// errCandidate refuses what could change the members of a candidate (guard G22, stale quorum). Raft
-// would count the votes of the new members against the majority of the old ones.
+// errCandidate refuses entries and snapshots while this replica is a candidate, because they could
+// change the members (guard G22, stale quorum). Raft would count the votes of the new members, but
+// compare them with the majority size of the old members.
 var errCandidate = errors.New("this replica is a candidate: it takes no entries or snapshots until it follows a leader")
 
 // refuseEntriesAtCandidate lets entries reach a candidate only after it has become a follower
-// (guard G22, stale quorum). Raft makes it one by itself, unless a leader has told it to start an
-// election. That cannot be read from raft, so a heartbeat goes first.
+// (guard G22, stale quorum). Raft normally turns a candidate into a follower when entries arrive,
+// but not if a leadership transfer started the election. Raft does not expose which case applies.
+// So this function first gives raft a heartbeat, and refuses the entries if the replica is still a
+// candidate afterwards.
 func (t *transport) refuseEntriesAtCandidate(rpc raft.RPC) bool {
 	request, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || len(request.Entries) == 0 || !t.isCandidateIn(request.Term) {
@@ -146,9 +152,9 @@ func (t *transport) isCandidateIn(term uint64) bool {
 
 var errNotLeader = errors.New("only the leader may tell a follower to start an election")
 
-// rejectTimeoutNow answers a TimeoutNow with an error if its sender is not the leader that this
-// node follows, or if this node leads. Raft would obey anybody, and a late message would depose the
-// new leader.
+// rejectTimeoutNow answers a TimeoutNow with an error if this replica knows a leader, possibly
+// itself, and the sender is not that leader. Raft would obey any sender, so a delayed message from
+// a former leader would depose the new leader.
 func (t *transport) rejectTimeoutNow(rpc raft.RPC) bool {
 	request, ok := rpc.Command.(*raft.TimeoutNowRequest)
 	if !ok {

@@ -17,10 +17,11 @@ var (
 // write, and the last ones may never have been committed. Raft can read them for a message in two
 // cases:
 //
-//   - The replica was deposed, and a goroutine of its old term still replicates. It reads the
-//     commit index of the new term.
-//   - The replica was elected, and replicates before its first write has ended. It reads older
-//     entries only after a follower has refused the first message, so that one is held back.
+//   - The replica was deposed, but a goroutine from its old term is still replicating, and reads
+//     the commit index of the new term.
+//   - The replica was elected, and replicates before its first write has finished. Raft reads older
+//     entries only after a follower has refused the first message, so it is enough to hold back
+//     that first message.
 func (t *transport) checkOldEntries(request *raft.AppendEntriesRequest) error {
 	if isHeartbeat(request) {
 		return nil
@@ -34,37 +35,41 @@ func (t *transport) checkOldEntries(request *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// isTermOver takes the term of a complete message. A term that is the same now was the same while
-// raft made the message.
+// isTermOver reports whether raft has left the given term. Call it with the term of a message that
+// raft has finished building. Terms only increase, so if the term is still current, it was also
+// current while raft built the message.
 func (t *transport) isTermOver(term uint64) bool {
 	r := t.raft.Load()
 	return r != nil && r.CurrentTerm() != term
 }
 
-// limitCommitIndex lets a message commit only the entries that it shows to be the leader's (guard
-// G19, excess commit; rule 5 of AppendEntries in figure 2 of the Raft paper). Raft commits up to
-// the end of the follower's log, where entries of a deposed leader may still be.
+// limitCommitIndex lowers the commit index in a message to the last entry that the message proves
+// to match the leader's log (guard G19, excess commit; rule 5 of AppendEntries in figure 2 of the
+// Raft paper). Raft would commit up to the end of the follower's log, which may still contain
+// entries from a deposed leader.
 func limitCommitIndex(rpc raft.RPC) {
 	if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		request.LeaderCommitIndex = min(request.LeaderCommitIndex, lastIndexOf(request))
 	}
 }
 
-// skipApplied removes from a message the entries that are applied here (guard G21, late entries).
-// If they came in a snapshot, raft would store them now, and take an old change of members for the
-// newest one.
+// skipApplied removes from a message the entries that this replica has already applied (guard G21,
+// late entries). If the replica got those entries through a snapshot, raft would store them now,
+// and would mistake an old membership change among them for the newest one.
 //
-// The entries are committed, so each leader whose term raft accepts has the same ones. If the
-// message contains the last applied entry, raft still compares its term with the log.
+// Skipping them is safe because they are committed, so every leader whose term raft accepts has the
+// same entries. If the message contains the last applied entry, raft still compares that entry's
+// term with its log.
 func (t *transport) skipApplied(rpc raft.RPC) {
 	request, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || len(request.Entries) == 0 {
 		return
 	}
 	if slices.ContainsFunc(request.Entries, changesMembers) {
-		t.awaitMainLoop() // it may be installing that snapshot
+		t.awaitMainLoop() // raft may just be installing a snapshot that covers these entries
 	}
-	// Not the index of the state machine: a snapshot's data may be ahead of its last entry.
+	// Use raft's applied index rather than the state machine's, because the data in a snapshot can
+	// be ahead of the snapshot's last index.
 	applied := t.raft.Load().AppliedIndex()
 	if applied <= request.PrevLogEntry {
 		return
@@ -78,12 +83,14 @@ func (t *transport) skipApplied(rpc raft.RPC) {
 	request.Entries = request.Entries[skipped:]
 }
 
-// matchBeforeLog lets raft take entries that begin where this log begins (guard G17, snapshot
-// loop). Raft looks for the entry before them in the log only. If a snapshot has replaced that
-// entry, it refuses, gets a snapshot that it has already, and then the same entries again.
+// matchBeforeLog lets raft accept entries that start exactly where this replica's log starts (guard
+// G17, snapshot loop). Raft looks for the preceding entry only in the log. If a snapshot has
+// replaced that entry, raft refuses the message. The leader then sends a snapshot that the replica
+// already has, followed by the same entries, and so on forever.
 //
-// The entry is applied here, so it is committed, and each leader whose term raft accepts has the
-// same one. Raft checks nothing if the message names no entry before.
+// matchBeforeLog clears the preceding index in the message, which makes raft skip the check. That
+// is safe because the preceding entry is applied here and therefore committed, so every leader
+// whose term raft accepts has the same entry.
 func (t *transport) matchBeforeLog(rpc raft.RPC) {
 	request, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || request.PrevLogEntry == 0 {
@@ -101,16 +108,16 @@ func (t *transport) matchBeforeLog(rpc raft.RPC) {
 
 var errLaterTerm = errors.New("the message brings entries of a later term: its sender is no longer the leader")
 
-// refuseLaterTerm refuses entries, or a snapshot, of a later term than the message that brings them
-// (guard G15, later term). A deposed leader may send such a message: its replication reads the log
-// beside raft's main loop, which already has entries of the next leader. Raft would store them
-// before it knows of their term; after a restart that looks like a lost term (see raftstore,
-// hardState.check).
+// refuseLaterTerm refuses a message whose entries or snapshot have a later term than the message
+// itself (guard G15, later term). A deposed leader can send such a message, because its replication
+// goroutines read the log while raft's main loop is already storing entries from the next leader.
+// The receiver would store these entries before it has learned of their term. After a restart, that
+// would look as if the stored term had been lost (see hardState.check in raftstore).
 func refuseLaterTerm(rpc raft.RPC) bool {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if n := len(request.Entries); n == 0 || request.Entries[n-1].Term <= request.Term {
-			// the last entry has the highest term
+			// Checking the last entry is enough, because it has the highest term.
 			return false
 		}
 		rpc.Respond(nil, errLaterTerm)

@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 )
 
-// Handle gives access to the present raft instance of a replica, which a Supervisor starts and
-// replaces. It is safe for concurrent use.
+// Handle gives access to the current raft instance of a replica. A Supervisor starts and replaces
+// the instances. A Handle is safe for concurrent use.
 type Handle struct {
 	Traffic Traffic
 
@@ -33,10 +33,11 @@ func NewHandle(ctx context.Context, log *slog.Logger) *Handle {
 	return &Handle{ctx: ctx, log: log, started: time.Now()}
 }
 
-// Instance returns the present instance: nil before the start, and while it is being replaced.
+// Instance returns the current instance. It returns nil before Start, and while the instance is
+// being replaced.
 func (h *Handle) Instance() *Instance { return h.instance.Load() }
 
-// Raft returns the raft of the present instance; nil if there is none.
+// Raft returns the raft.Raft of the current instance, or nil if there is no instance.
 func (h *Handle) Raft() *raft.Raft {
 	if in := h.Instance(); in != nil {
 		return in.Raft()
@@ -44,7 +45,8 @@ func (h *Handle) Raft() *raft.Raft {
 	return nil
 }
 
-// Accept gives an incoming raft connection to the present instance, or closes it.
+// Accept passes an incoming raft connection to the current instance. If there is no running
+// instance, it closes the connection.
 func (h *Handle) Accept(conn net.Conn) {
 	in := h.Instance()
 	if in == nil {
@@ -60,12 +62,13 @@ func (h *Handle) Accept(conn net.Conn) {
 	}
 }
 
-// LeaderChanged returns a channel that is closed when raft next names a leader.
+// LeaderChanged returns a channel that is closed when raft next reports a new leader.
 func (h *Handle) LeaderChanged() <-chan struct{} { return h.leaderChanged.Wait() }
 
-// observeLeader makes raft announce new leaders. The filter function does the work, since raft
-// calls it from its main loop, after the change. That there is no leader is not announced: raft
-// reports it before it changes its state, so a caller would still see the old leader.
+// observeLeader makes raft fire leaderChanged for each new leader. The observer's filter function
+// fires it directly, because raft calls the filter from its main loop after the change. The loss of
+// a leader is not announced: raft reports it before it changes its state, so a woken caller would
+// still see the old leader.
 func (h *Handle) observeLeader(r *raft.Raft) {
 	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		if l, ok := o.Data.(raft.LeaderObservation); ok && l.LeaderID != "" {
@@ -82,7 +85,7 @@ func (h *Handle) Reload(r *raft.Raft, what string, change func(*raft.ReloadableC
 	config := r.ReloadableConfig()
 	change(&config)
 	if err := r.ReloadConfig(config); err != nil {
-		h.log.Warn("raft's configuration not changed", "to", what, "error", err)
+		h.log.Warn("raft's configuration could not be changed", "to", what, "error", err)
 	}
 }
 
@@ -93,14 +96,14 @@ var ErrDeadline = errors.New("raft did not answer in time")
 // errStalled ends waiting for writes when the disk is stalled (guard G7, failed disk).
 var errStalled = errors.New("the disk does not answer")
 
-// Await waits for a future, until the timeout or until the replica closes: raft may never answer
-// futures while it shuts down (guard G10, unanswered future).
+// Await waits for a future, but gives up after the timeout or when the replica closes, because raft
+// may leave futures unanswered when it shuts down (guard G10, unanswered future).
 func (h *Handle) Await(future raft.Future, timeout time.Duration) error {
 	return h.AwaitUnlessStalled(future, timeout, nil)
 }
 
-// AwaitUnlessStalled is Await for writes. It gives up when stalled is closed: with a stalled disk
-// the outcome is unknown, and waiting longer would not tell it.
+// AwaitUnlessStalled is like Await, but also gives up when stalled is closed. It is used for
+// writes: with a stalled disk their outcome is unknown, and waiting longer would not reveal it.
 func (h *Handle) AwaitUnlessStalled(future raft.Future, timeout time.Duration, stalled <-chan struct{}) error {
 	answered := make(chan error, 1)
 	go func() { answered <- future.Error() }()
@@ -118,8 +121,9 @@ func (h *Handle) AwaitUnlessStalled(future raft.Future, timeout time.Duration, s
 	}
 }
 
-// transferRefusals is the time, in nanoseconds since the start, of the first and of the last write
-// that raft refused because of a leadership transfer, without accepting one in between; 0 = none.
+// transferRefusals describes the current series of writes that raft has refused because of a
+// leadership transfer. since and last are the times of the first and the last refusal, in
+// nanoseconds since Handle.started. Any other result of a write resets since to 0.
 type transferRefusals struct{ since, last atomic.Int64 }
 
 // NoteApply remembers whether raft refused a write because of a leadership transfer.
@@ -133,8 +137,9 @@ func (h *Handle) NoteApply(err error) {
 	h.transferring.since.CompareAndSwap(0, now)
 }
 
-// Leader is the leader that raft names, unless it is a candidate: that never notices when
-// the leader is gone (guard G16, lost leader).
+// Leader returns the leader that raft reports, or "" if this replica is a candidate. A candidate's
+// information is unreliable, because a candidate never notices that its leader is gone (guard G16,
+// lost leader).
 func Leader(r *raft.Raft) raft.ServerID {
 	_, id := r.LeaderWithID()
 	if r.State() == raft.Candidate {

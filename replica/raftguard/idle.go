@@ -9,23 +9,24 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 )
 
-// Most of what an idle replica costs is waking up the process. For each follower raft has two
-// timers, for heartbeats and for the commit index, which fire at random times. The functions here
-// keep both goroutines waiting in the transport, and do the periodic work of all replicas of a node
-// at the same moments. So one more replica adds work, but few wake-ups.
+// The main cost of an idle replica is that it wakes up the process. For each follower, raft has two
+// timers that fire at random times: one for heartbeats, and one for sending the commit index. The
+// functions in this file block the goroutines of both timers inside the transport, and do the
+// periodic work of all replicas of a node at the same moments. An additional replica therefore adds
+// work, but hardly any wake-ups.
 
-// longestIdlePeriod limits idlePeriod: a follower that was restarted learns from the next message
-// who leads and what is committed.
+// longestIdlePeriod is the upper limit of idlePeriod. It is short because a restarted follower must
+// wait for the next message to learn who the leader is and what is committed.
 const longestIdlePeriod = 200 * time.Millisecond
 
 // idlePeriod is the time between two messages to a follower of an idle shard. It is shorter than
-// the time for which contacts holds heartbeats back.
+// contacts.enough, so a follower that answers these messages needs no heartbeats.
 func (t *transport) idlePeriod() time.Duration {
 	return min(t.cfg.Raft.LeaderLeaseTimeout/5, longestIdlePeriod)
 }
 
-// holdHeartbeat waits until the follower needs a heartbeat. It reports false if this node has
-// stopped leading meanwhile: then a heartbeat would only delay the next election.
+// holdHeartbeat waits until the follower needs a heartbeat. It returns false if this node has
+// stopped leading in the meantime, because a heartbeat would then only delay the next election.
 func (t *transport) holdHeartbeat(id raft.ServerID, term uint64) (needed bool) {
 	for {
 		wait := t.contacts.untilHeartbeat(id, term)
@@ -43,8 +44,9 @@ func (t *transport) holdHeartbeat(id raft.ServerID, term uint64) (needed bool) {
 	}
 }
 
-// StayAwake keeps the pipelines from waiting until end is called. Raft's transfer of leadership
-// needs them while it takes the follower to be behind, which may be for a moment longer than it is.
+// StayAwake keeps the pipelines out of repeatWhileIdle until end is called. A leadership transfer
+// needs the pipeline for as long as raft believes that the follower is behind, and raft may still
+// believe that for a moment after the follower has caught up.
 func (t *Traffic) StayAwake() (end func()) {
 	t.transfers.Add(1)
 	t.idleEnded.Fire()
@@ -56,8 +58,8 @@ func (p *pipeline) isIdle(args *raft.AppendEntriesRequest) bool {
 	return args.LeaderCommitIndex == args.PrevLogEntry && p.t.traffic.transfers.Load() == 0 && p.t.contacts.repeats(p.to, args)
 }
 
-// repeatWhileIdle sends a message again in each idle period, until raft needs the pipeline or it
-// is of no more use. Raft takes the answers as they come.
+// repeatWhileIdle resends an empty message once per idle period. It returns when raft has something
+// new to send, or when the pipeline or the leadership ends. Raft receives the answers as usual.
 func (p *pipeline) repeatWhileIdle(args *raft.AppendEntriesRequest) error {
 	for {
 		woken := p.t.traffic.idleEnded.Wait()
@@ -85,14 +87,14 @@ func (p *pipeline) repeatWhileIdle(args *raft.AppendEntriesRequest) error {
 	}
 }
 
-// contacts remembers, for each follower, the newest replication message that it answered. Any
-// message from the leader keeps a follower from starting an election, and any answer renews the
-// leader's lease. So a heartbeat is held back while the follower answers other messages. That keeps
-// heartbeats out of the main loops of a busy shard, through which they pass here (guard G1,
-// heartbeat race), and lets an idle one sleep. A follower that answers nothing gets every
-// heartbeat.
+// contacts records, for each follower, the newest replication message that the follower has
+// answered. Any message from the leader keeps a follower from starting an election, and any answer
+// renews the leader's lease. Heartbeats are therefore held back while the follower answers other
+// messages. In a busy shard this relieves the followers' main loops, through which all heartbeats
+// pass (guard G1, heartbeat race). In an idle shard it saves wake-ups. A follower that answers
+// nothing gets every heartbeat.
 type contacts struct {
-	enough time.Duration // how long ago may a message have been sent
+	enough time.Duration // how long an answered message makes heartbeats unnecessary, counted from when it was sent
 
 	mu   sync.Mutex
 	last map[raft.ServerID]contact
@@ -104,8 +106,8 @@ type contact struct {
 	sent         time.Time
 }
 
-// newContacts: a follower hears nothing for at most 4/10 of the leader's lease, which is not longer
-// than the heartbeat timeout.
+// newContacts returns contacts that hold heartbeats back for at most 4/10 of the leader's lease.
+// That cannot trigger an election, because the lease is never longer than the heartbeat timeout.
 func newContacts(lease time.Duration) *contacts {
 	return &contacts{enough: lease * 4 / 10, last: map[raft.ServerID]contact{}}
 }
@@ -119,7 +121,8 @@ func (c *contacts) answered(id raft.ServerID, args *raft.AppendEntriesRequest, s
 	}
 }
 
-// untilHeartbeat is the time until the follower needs a heartbeat of this term; 0 if it does now.
+// untilHeartbeat returns the time until the follower needs a heartbeat in this term, or 0 if it
+// needs one now.
 func (c *contacts) untilHeartbeat(id raft.ServerID, term uint64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,9 +133,10 @@ func (c *contacts) untilHeartbeat(id raft.ServerID, term uint64) time.Duration {
 	return max(c.enough-time.Since(last.sent), 0)
 }
 
-// repeats reports whether a message of the pipeline tells the follower nothing new. A message
-// without entries means that the follower was sent all there are, so it knows the commit index that
-// it was told.
+// repeats reports whether a pipeline message would tell the follower nothing new: it has no
+// entries, and the follower has already accepted the same commit index in this term. Raft sends a
+// message without entries only after it has sent all entries, so the follower was able to advance
+// to that commit index.
 func (c *contacts) repeats(id raft.ServerID, args *raft.AppendEntriesRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// keptConnections is how many raft's transport keeps to each peer.
+// keptConnections is how many idle connections raft's transport keeps open to each peer.
 const keptConnections = 3
 
 // Instance is one run of raft on the stores, with its transport. It can be replaced without a
@@ -27,18 +27,20 @@ type Instance struct {
 	closeErr  error
 }
 
-// lateRaft is how transport and stores reach the raft that uses them. It is nil while raft starts.
+// lateRaft lets the transport and the stores refer to the raft.Raft that uses them, although they
+// are created before it. The pointer is nil while raft is starting.
 type lateRaft struct{ atomic.Pointer[raft.Raft] }
 
 // startInstance starts raft on the stores. If the log is empty, it first writes the initial
 // members.
 func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	config, s, started := cfg.Raft, cfg.Stores, new(lateRaft)
-	// with true, our own Shutdown would not wait for raft's goroutines
+	// If this were true, raft would shut itself down when it is removed, and our later call of
+	// Shutdown would not wait for its goroutines.
 	config.ShutdownOnRemove = false
 	config.Logger = NewLogger(cfg.Logger)
 	if !s.Snapshots.OnDisk() && cfg.HasFirstState {
-		config.NoSnapshotRestoreOnStart = true // the state machine has the first state, or a later one
+		config.NoSnapshotRestoreOnStart = true // the state machine already holds the initial state from the split, or a later state
 	}
 	early := newEarlyLog(cfg.Log, started, &h.Traffic.idleEnded)
 	checked := &memberCheckedLog{LogStore: early, raft: started}
@@ -56,13 +58,15 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	started.Store(r)
 	in := &Instance{transport: t, log: checked, ended: make(chan struct{})}
 	in.tasks.Go(func() { early.run(t.stop) })
-	in.tasks.Go(t.relay) // last: its guards ask raft
+	in.tasks.Go(t.relay) // start this last, because the guards in relay need the running raft
 	return in, nil
 }
 
-// newRaft starts raft and turns a panic into an error. All stores were checked, but the disk may
-// return something else the second time. If raft then can't read the newest snapshot, it takes an
-// older one, to which the log does not reach back, and panics. No goroutine runs yet at that point.
+// newRaft starts raft, and turns a panic during the start into an error. The stores have been
+// checked, but a faulty disk may return different data on the second read. If raft then cannot read
+// the newest snapshot, it falls back to an older one, finds that the log entries after that
+// snapshot are missing, and panics. Recovering is safe because raft has not started any goroutine
+// at that point.
 func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, votes raft.StableStore, snapshots raft.SnapshotStore, transport raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		p := recover()
@@ -70,15 +74,16 @@ func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, votes raft.St
 			panic(p)
 		}
 		if p != nil {
-			r, err = nil, fmt.Errorf("log and snapshots do not fit together (%v): the disk gave something else than when it was checked; start the node again, and if it says this again, %s", p, raftstore.DamageAdvice)
+			r, err = nil, fmt.Errorf("log and snapshots do not fit together (%v): the disk returned different data than during the startup check; start the node again, and if this error recurs, %s", p, raftstore.DamageAdvice)
 		}
 	}()
 	return raft.NewRaft(config, fsm, log, votes, snapshots, transport)
 }
 
-// bootstrap writes the initial members into an empty log; all members write the same. Raft writes
-// the first term before that, and takes any term for a complete log. So after a crash or a full
-// disk in between, the term has to be forgotten.
+// bootstrap writes the initial members into an empty log. All members write the same entry. Raft
+// stores the first term before it writes that entry, and later assumes that bootstrapping is
+// complete if it finds any term. So if a crash or a full disk came between the two writes, the
+// stored term must be forgotten first.
 func bootstrap(cfg *Config, config *raft.Config, transport raft.Transport) error {
 	s := cfg.Stores
 	last, err := s.Log.LastIndex()
@@ -93,7 +98,7 @@ func bootstrap(cfg *Config, config *raft.Config, transport raft.Transport) error
 		s.Votes.ForgetBootstrap()
 	}
 	if cfg.Joins {
-		return nil // the leader sends it everything, also who the members are
+		return nil // the leader will send everything, including the list of members
 	}
 	if cfg.HasFirstState {
 		return StartBehindFirstState(s.Votes)
@@ -108,21 +113,22 @@ func bootstrap(cfg *Config, config *raft.Config, transport raft.Transport) error
 	return raft.BootstrapCluster(config, s.Log, s.Votes, s.Snapshots, transport, raft.Configuration{Servers: cfg.Members})
 }
 
-// StartBehindFirstState stores the term of the first state as this replica's, if it has none yet:
-// its log holds entries of that term, as far as others can tell.
+// StartBehindFirstState sets the stored term to 1, the term of the initial state from a split,
+// unless the replica already has a term. To the other members, that state looks like log entries of
+// term 1, and a replica's term must not be lower than the terms of its entries.
 func StartBehindFirstState(votes *raftstore.Votes) error {
 	key := []byte("CurrentTerm")
-	if term, _ := votes.GetUint64(key); term > 0 { // the only error is that there is none
+	if term, _ := votes.GetUint64(key); term > 0 { // GetUint64 fails only if no term is stored
 		return nil
 	}
 	return votes.SetUint64(key, 1)
 }
 
-// Raft returns the library's own object.
+// Raft returns the underlying raft.Raft.
 func (in *Instance) Raft() *raft.Raft { return in.transport.raft.Load() }
 
-// Deliver gives raft a message that this replica has made itself. No guard sees it, and nobody
-// reads the answer. It reports false if raft stops or ctx ends first.
+// Deliver gives raft a message that this replica has created itself. The message bypasses the
+// guards, and its answer is discarded. Deliver returns false if raft stops or ctx ends first.
 func (in *Instance) Deliver(ctx context.Context, command any) bool {
 	select {
 	case in.transport.inbound <- raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}:
@@ -133,7 +139,8 @@ func (in *Instance) Deliver(ctx context.Context, command any) bool {
 	return false
 }
 
-// EndCandidacy makes a candidate a follower of the given leader again, by a heartbeat in its name.
+// EndCandidacy turns this replica from a candidate back into a follower of the given leader, by
+// giving raft a heartbeat in that leader's name.
 func (in *Instance) EndCandidacy(leader string, term uint64) {
 	in.transport.giveToMainLoop(&raft.AppendEntriesRequest{RPCHeader: Header(leader), Term: term})
 	in.transport.awaitMainLoop()
@@ -149,7 +156,7 @@ func (in *Instance) SendTimeoutNow(to string) error {
 	})
 }
 
-// Header is the header of a message from a replica.
+// Header returns the header for a message from the replica with this id.
 func Header(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
@@ -159,8 +166,8 @@ func (in *Instance) Close(ctx context.Context) error {
 	in.closing.Do(func() {
 		go func() {
 			stopped := in.Raft().Shutdown()
-			// raft waits for answers to its requests, and for a snapshot that it is receiving: this
-			// ends them
+			// Shutdown waits for the answers to raft's requests, and for any snapshot that raft is
+			// receiving. Closing the transport ends these waits.
 			_ = in.transport.Close()
 			in.closeErr = stopped.Error()
 			close(in.transport.stop)

@@ -15,19 +15,21 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// guardedLog ends the node in good order if its log cannot be read: it is damaged, the disk reports
-// an error, or the file is no longer mapped into memory. Raft panics if it cannot read an entry
-// that it wants to apply. If it wants to send the entry, it tries again for ever.
+// guardedLog stops the node cleanly if the log cannot be read, because the log is damaged, the disk
+// reports an error, or the file is no longer mapped into memory. Without it, raft would panic if it
+// needs the entry to apply it, and would retry forever if it needs the entry to send it.
 type guardedLog struct {
 	raft.LogStore
 	// isDue reports whether an entry is committed and not yet applied.
 	isDue func(index uint64) bool
-	// fail ends the node.
+	// fail stops the node.
 	fail func(index uint64, cause error)
 }
 
-// GetLog implements raft.LogStore. If an entry that is due cannot be read, it ends the calling
-// goroutine. Other callers get the error: raft could not stop if one that sends entries ended.
+// GetLog implements raft.LogStore. If a committed entry that has yet to be applied cannot be read,
+// GetLog terminates the calling goroutine, so that raft does not panic. For other entries it
+// returns the error, because raft could not shut down if one of its replication goroutines had been
+// terminated.
 func (l guardedLog) GetLog(index uint64, out *raft.Log) error {
 	err := l.LogStore.GetLog(index, out)
 	if err == nil {
@@ -42,8 +44,8 @@ func (l guardedLog) GetLog(index uint64, out *raft.Log) error {
 		}
 		return err
 	}
-	// It may have been stored and committed after the first read, or applied and deleted after the
-	// second one.
+	// Read again, because the entry may have been stored and committed since the first read. Then
+	// check isDue again, because the entry may have been applied and deleted in the meantime.
 	if err = l.LogStore.GetLog(index, out); err != nil && l.isDue(index) {
 		l.fail(index, err)
 		runtime.Goexit()
@@ -51,14 +53,14 @@ func (l guardedLog) GetLog(index uint64, out *raft.Log) error {
 	return err
 }
 
-// isShortage reports whether a file could not be opened for a reason that passes.
+// isShortage reports whether err is a temporary lack of file descriptors or memory.
 func isShortage(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
 func newGuardedLog(ctx context.Context, cfg *Config, log raft.LogStore, started *lateRaft) guardedLog {
 	isDue := func(index uint64) bool {
-		r := started.Load() // while raft starts, newRaft turns its panic into an error
+		r := started.Load() // nil while raft starts; newRaft then turns raft's panic into an error
 		return r != nil && r.AppliedIndex() < index && index <= r.CommitIndex()
 	}
 	fail := func(index uint64, cause error) {
@@ -73,10 +75,11 @@ func newGuardedLog(ctx context.Context, cfg *Config, log raft.LogStore, started 
 
 var errUnstoredMembers = errors.New("a change of members could not be stored: the log takes no entries until raft is replaced")
 
-// memberCheckedLog notices that a leader could not store a change of members (guard G20, unstored
-// members). Raft steps down, but uses the new members although no log has them. It takes them for
-// committed when another entry is committed at that index. So the log takes no more entries from
-// this instance, and Supervisor.Repair replaces it.
+// memberCheckedLog detects that a leader failed to store a membership change (guard G20, unstored
+// members). Raft then steps down, but keeps using the new members although they are in no log. It
+// even considers them committed once a different entry is committed at that index. So after such a
+// failure the log accepts no more entries from this instance, and Supervisor.Repair replaces the
+// instance.
 type memberCheckedLog struct {
 	raft.LogStore
 	raft               *lateRaft
@@ -90,7 +93,8 @@ func (l *memberCheckedLog) StoreLogs(entries []*raft.Log) error {
 	}
 	err := l.LogStore.StoreLogs(entries)
 	if err != nil && slices.ContainsFunc(entries, changesMembers) {
-		// A follower uses new members only after it has stored them.
+		// Only leaders are affected, because a follower uses new members only after it has stored
+		// them.
 		if r := l.raft.Load(); r != nil && r.State() == raft.Leader {
 			l.hasUnstoredMembers.Store(true)
 		}

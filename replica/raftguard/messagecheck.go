@@ -10,16 +10,16 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// maxTermStep is how much higher than its own the term of a message may be for a replica to believe
-// it. Elections raise the term by 1. A faulty member could otherwise use up all terms with one
-// message, and the shard would never have a leader again.
+// maxTermStep is how far the term of a message may exceed the replica's own term before the message
+// is refused. An election raises the term by only 1. Without this limit, a faulty member could
+// exhaust all terms with a single message, and the shard could never elect a leader again.
 const maxTermStep = 1 << 32
 
-// messageCheck finds messages that no correct member sends. Raft would panic at some of them, or
-// store what no replica can apply.
+// messageCheck detects messages that no correct member would send. Some of them would make raft
+// panic, and others would make it store entries that no replica can apply.
 type messageCheck struct{ scratch []store.Command }
 
-// check returns why a message makes no sense, or nil. term is that of this replica.
+// check returns an error if a message is invalid. term is this replica's current term.
 func (m *messageCheck) check(command any, term uint64) error {
 	switch request := command.(type) {
 	case *raft.AppendEntriesRequest:
@@ -44,8 +44,9 @@ func checkTerm(theirs, own uint64) error {
 	return nil
 }
 
-// limitTerm bounds the term of a reply to a vote, which raft takes over. The reply is not refused:
-// members whose terms a faulty one has driven far apart reach the same term again in steps.
+// limitTerm caps the term in a reply to a vote request, because raft adopts that term. The reply is
+// capped rather than refused, so that members whose terms were driven far apart by a faulty member
+// can converge again step by step.
 func limitTerm(theirs, own uint64) uint64 {
 	if checkTerm(theirs, own) != nil {
 		return own + maxTermStep
@@ -53,15 +54,15 @@ func limitTerm(theirs, own uint64) uint64 {
 	return theirs
 }
 
-// maxIndex is higher than any log gets, and far from an overflow.
+// maxIndex is higher than any real log index, but far from overflowing.
 const maxIndex = 1 << 62
 
 func checkSnapshotRequest(request *raft.InstallSnapshotRequest) error {
 	switch {
-	case request.SnapshotVersion != raft.SnapshotVersionMax: // others have their members elsewhere
-		return fmt.Errorf("a snapshot of version %d", request.SnapshotVersion)
+	case request.SnapshotVersion != raft.SnapshotVersionMax: // older versions keep the members in another field
+		return fmt.Errorf("the snapshot has the unsupported version %d", request.SnapshotVersion)
 	case request.LastLogIndex > maxIndex || request.ConfigurationIndex > request.LastLogIndex:
-		return fmt.Errorf("a snapshot up to entry %d, with the members of entry %d", request.LastLogIndex, request.ConfigurationIndex)
+		return fmt.Errorf("the snapshot has impossible indexes: last entry %d, configuration entry %d", request.LastLogIndex, request.ConfigurationIndex)
 	}
 	return checkConfiguration(request.Configuration)
 }
@@ -98,10 +99,10 @@ func (m *messageCheck) checkEntry(entry *raft.Log) (err error) {
 	return fmt.Errorf("type %d is unknown", entry.Type)
 }
 
-// checkConfiguration returns an error if raft could not work with a list of members.
+// checkConfiguration returns an error if raft could not work with an encoded list of members.
 func checkConfiguration(encoded []byte) (err error) {
 	defer func() {
-		if reason := recover(); reason != nil { // raft.DecodeConfiguration has no error
+		if reason := recover(); reason != nil { // raft.DecodeConfiguration panics instead of returning an error
 			err = fmt.Errorf("%v", reason)
 		}
 	}()

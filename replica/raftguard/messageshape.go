@@ -9,29 +9,32 @@ import (
 )
 
 const (
-	// maxMessageValues bounds the numbers, strings and lists in one message. 1,024 log entries have
-	// a fifth of that. Each may take a hundred bytes of memory for one byte of the message.
+	// maxMessageValues limits the number of MessagePack values (numbers, strings, lists) in one
+	// message. A message with 1,024 log entries has a fifth of that number. The limit is needed
+	// because a value of one byte can take a hundred bytes of memory when it is decoded.
 	maxMessageValues = 1 << 16
-	// installSnapshotType is the byte before a raft.InstallSnapshotRequest. The snapshot follows.
+	// installSnapshotType is the type byte that precedes a raft.InstallSnapshotRequest. The content
+	// of the snapshot follows the request as raw bytes.
 	installSnapshotType = 2
 )
 
-// valueScanner follows MessagePack (https://msgpack.org) without decoding it. Raft's decoder has
-// no limits, and allocates by the lengths that it reads: 15 bytes could make it take 4 GiB.
+// valueScanner checks the sizes in a MessagePack stream (https://msgpack.org) without decoding it.
+// Raft's decoder has no limits and allocates whatever a length field says, so a message of 15 bytes
+// could make it allocate 4 GiB.
 type valueScanner struct {
-	maxBytes int64 // of an outermost value
+	maxBytes int64 // the size limit for a top-level value
 
-	head        valueHead // of the value whose length is being read
+	head        valueHead // the head of the value whose length is being read
 	payload     int64     // bytes of a string or number that are still to come
-	missing     int64     // values that the present outermost one still needs, itself included
-	valuesSoFar int64     // in the present outermost one
-	bytesSoFar  int64     // of it, with the payload that is still to come
+	missing     int64     // how many values are still needed to complete the current top-level value
+	valuesSoFar int64     // how many nested values the current top-level value has announced
+	bytesSoFar  int64     // the size of the current top-level value so far, including the announced payload
 }
 
 // valueHead says what follows the first byte of a value.
 type valueHead struct {
-	lengthBytes int   // so many bytes of length are still to come
-	length      int64 // of the payload, or of a list or map
+	lengthBytes int   // how many bytes of the length field are still to come
+	length      int64 // the payload's size in bytes, or the number of elements of a list or map
 	valuesEach  int64 // 1 for a list, 2 for a map, otherwise 0
 }
 
@@ -59,7 +62,8 @@ func headOf(first byte) (valueHead, error) {
 	return valueHead{}, errUnusedType
 }
 
-// scan takes bytes up to the end of an outermost value, and says whether that end was reached.
+// scan consumes b up to the end of the current top-level value. It returns the number of bytes
+// consumed, and whether the value is complete.
 func (s *valueScanner) scan(b []byte) (n int, ended bool, err error) {
 	for n < len(b) {
 		if s.payload > 0 {
@@ -99,19 +103,20 @@ func (s *valueScanner) takeByteOfHead(b byte) (err error) {
 	return nil
 }
 
-// messageShape checks all that a connection of raft receives, before raft decodes it. A request is
-// a byte for its type and one value. A reply is two values.
+// messageShape checks everything that a raft connection receives, before raft decodes it. A request
+// consists of a type byte and one MessagePack value. A reply consists of two values.
 type messageShape struct {
 	values        valueScanner
-	requests      bool // the connection was accepted
+	requests      bool // this side accepted the connection, so it receives requests rather than replies
 	inContent     bool
-	ofSnapshot    bool   // the present request
-	request       []byte // as far as it has come, if ofSnapshot
-	snapshotBytes int64  // still to come; they are no values
+	ofSnapshot    bool   // the current request is an InstallSnapshotRequest
+	request       []byte // the bytes of that request so far, if ofSnapshot is set
+	snapshotBytes int64  // bytes of snapshot content still to come, which are not MessagePack
 	err           error
 }
 
-// check takes the next bytes of the connection. After an error it refuses all.
+// check consumes the next bytes of the connection. After the first error, every call returns that
+// error.
 func (m *messageShape) check(b []byte) error {
 	for len(b) > 0 && m.err == nil {
 		if m.snapshotBytes > 0 {

@@ -13,16 +13,18 @@ import (
 
 // pipeline is raft's pipeline of replication messages to one follower, with three guards:
 //
-//   - G7, failed disk: while the disk is not ok no message goes out.
-//   - G12, blocked pipeline: a refused or failed message ends the pipeline. Raft stops reading
-//     answers at the first that is not a success, while its sender may go on. The sender then waits
-//     for ever, and the follower gets nothing more from this leader. A follower whose disk is full
-//     for a moment is enough. When the pipeline is closed, raft goes on message by message.
-//   - G14, slow catch-up: a follower that lacks more than one message gets its entries outside the
-//     pipeline. In the pipeline raft sends one message for each new entry or commit timeout,
-//     however many are missing; so the follower stays behind. If the majority needs it, each write
-//     waits for later ones. Message by message, raft goes on until nothing is missing, and then
-//     opens a pipeline again.
+//   - G7, failed disk: no message is sent while the disk is full or stalled.
+//   - G12, blocked pipeline: a refused or failed message closes the pipeline. Raft stops reading
+//     answers after the first failure, but its sending goroutine may continue. That goroutine then
+//     blocks forever, and the follower gets nothing more from this leader. A follower whose disk is
+//     briefly full is enough to cause this. Once the pipeline is closed, raft continues with one
+//     message at a time.
+//   - G14, slow catch-up: a follower that lacks more entries than fit into one message gets them
+//     outside the pipeline. In the pipeline, raft sends only one message per new entry or commit
+//     timeout, however many entries are missing, so the follower would stay behind. If the majority
+//     needs that follower, each write would have to wait for later writes. Outside the pipeline,
+//     raft sends one message after another until the follower has caught up, and then opens a new
+//     pipeline.
 type pipeline struct {
 	raft.AppendPipeline
 	t       *transport
@@ -36,7 +38,8 @@ type pipeline struct {
 	answered await.Signal
 }
 
-// newPipeline starts one goroutine. Owner: raft's replicate, which ends it by Close.
+// newPipeline wraps inner and starts the relay goroutine. That goroutine ends when raft's
+// replication loop closes the pipeline.
 func newPipeline(t *transport, to raft.ServerID, inner raft.AppendPipeline) *pipeline {
 	p := &pipeline{AppendPipeline: inner, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{}), ended: make(chan struct{})}
 	p.answered = await.NewSignal()
@@ -51,11 +54,12 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	}
 	count := len(args.Entries)
 	shorten(args)
-	// A transfer of leadership asks for one message after the other, and an error would end it.
+	// Guard G14: leave the pipeline if the follower is behind. This is skipped during a leadership
+	// transfer, which sends one message after another anyway, and which an error would abort.
 	if count > 0 && p.t.traffic.transfers.Load() == 0 {
 		isFull := count == p.t.cfg.Raft.MaxAppendEntries || len(args.Entries) < count
 		if last := args.Entries[len(args.Entries)-1].Index; isFull && last < p.t.logEnd() {
-			return nil, fmt.Errorf("%s has fallen behind at entry %d: raft brings it up outside the pipeline", p.to, last)
+			return nil, fmt.Errorf("%s has fallen behind at entry %d: it will catch up outside the pipeline", p.to, last)
 		}
 	}
 	if p.isIdle(args) {
@@ -64,11 +68,13 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	return p.send(args, resp)
 }
 
-// maxMessagesInFlight is raft's own limit. It cannot change, so send applies a lower one.
+// maxMessagesInFlight is the limit that raft's transport is configured with. That limit cannot be
+// changed at run time, so send enforces a lower, variable limit.
 const maxMessagesInFlight = 32
 
-// send sends a message, and waits until the next one may follow. Raft makes that one afterwards, so
-// it has all entries that came meanwhile.
+// send sends a message, and then waits until the window allows another one. Raft builds the next
+// message only after send returns, so that message includes all entries that arrived during the
+// wait.
 func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.inFlight.Add(1)
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
@@ -82,13 +88,14 @@ func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntrie
 	return future, err
 }
 
-// messageBytes is the most data in one replication message, in bytes; a larger entry is sent alone.
-// Raft counts entries only, and 64 of the largest need more memory than a small node has, at both
-// ends.
+// messageBytes limits the entry data in one replication message; a larger entry is sent alone. Raft
+// limits only the number of entries, and 64 entries of the maximum size would need more memory than
+// a small node has, on both the sender and the receiver.
 const messageBytes = 2 << 20
 
-// shorten removes entries from a message that has too much data. Raft looks at the message after it
-// was sent, and continues after its last entry.
+// shorten drops entries from the end of a message that has more than messageBytes of data. No
+// entries are lost, because raft inspects the message after it was sent and continues after its
+// last entry.
 func shorten(args *raft.AppendEntriesRequest) {
 	size := 0
 	for i, l := range args.Entries {
@@ -110,7 +117,8 @@ func (p *pipeline) Close() error {
 	return p.AppendPipeline.Close()
 }
 
-// relay gives answers to raft, and ends the pipeline after the first at which raft stops reading.
+// relay passes the follower's answers to raft. Raft stops reading after the first failed answer, so
+// relay then closes the pipeline (guard G12).
 func (p *pipeline) relay() {
 	defer close(p.ended)
 	inner := p.AppendPipeline.Consumer()
@@ -123,7 +131,7 @@ func (p *pipeline) relay() {
 		}
 		p.inFlight.Add(-1)
 		p.answered.Send()
-		p.t.early.holdReply(answer.Request(), answer.Response()) // raft counts it even with an error
+		p.t.early.holdReply(answer.Request(), answer.Response()) // also after an error, because raft counts a successful response regardless of the error
 		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
 		if !last {
 			p.t.contacts.answered(p.to, answer.Request(), answer.Start())
@@ -134,7 +142,8 @@ func (p *pipeline) relay() {
 			return
 		}
 		if last {
-			// frees the sender; raft closes it again, which does nothing
+			// Closing unblocks raft's sending goroutine. Raft closes the pipeline again later,
+			// which is harmless.
 			_ = p.AppendPipeline.Close()
 			return
 		}

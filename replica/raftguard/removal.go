@@ -7,18 +7,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitPollInterval is needed because raft does not signal a new commit index.
+// commitPollInterval is how often holdRemoval reads the commit index. It has to poll, because raft
+// does not signal a new commit index.
 const commitPollInterval = 5 * time.Millisecond
 
-// holdRemoval waits until an entry that removes the receiver is committed (guard G26, early
-// removal). That does not need the receiver. It returns errTermOver if the leadership ends first.
+// holdRemoval delays a message that contains the receiver's own removal until that entry is
+// committed (guard G26, early removal). The entry can be committed without the receiver.
+// holdRemoval returns errTermOver if this replica stops leading first.
 //
-// With the entry, raft no longer starts elections, although the others may still need this voter
-// (section 4.2.2 of Ongaro's dissertation).
+// A voter that has stored its own removal no longer starts elections, but until the removal is
+// committed the shard may still need it as a leader (section 4.2.2 of Ongaro's dissertation).
 func (t *transport) holdRemoval(to raft.ServerID, request *raft.AppendEntriesRequest) error {
 	for index := uncommittedRemoval(to, request); index != 0; time.Sleep(commitPollInterval) {
 		r := t.raft.Load()
-		isCommitted := r.CommitIndex() >= index // first: a later term may commit another entry
+		isCommitted := r.CommitIndex() >= index // read this before the term, because a later term may commit a different entry at index
 		if r.State() != raft.Leader || t.isTermOver(request.Term) {
 			return errTermOver
 		}
@@ -29,8 +31,9 @@ func (t *transport) holdRemoval(to raft.ServerID, request *raft.AppendEntriesReq
 	return nil
 }
 
-// uncommittedRemoval returns the index of the entry that removes the receiver, or 0. Entries of
-// earlier terms can lack it only because it was added later.
+// uncommittedRemoval returns the index of an uncommitted entry in the request that removes the
+// receiver, or 0 if there is none. It ignores entries of earlier terms: if their configuration
+// lacks the receiver, that is only because the receiver was added later.
 func uncommittedRemoval(to raft.ServerID, request *raft.AppendEntriesRequest) uint64 {
 	isReceiver := func(s raft.Server) bool { return s.ID == to }
 	for _, entry := range request.Entries {

@@ -8,15 +8,15 @@ import (
 
 var errOvertaken = errors.New("a newer snapshot has arrived from the leader")
 
-// SnapshotOrder keeps raft from taking a snapshot of its own for the newest one after it has
-// installed one from the leader (guard G24, forgotten snapshot). Raft records the first between
-// Persist and Release, and the second after Restore.
+// SnapshotOrder prevents raft from recording one of its own snapshots as the newest after it has
+// installed a newer snapshot from the leader (guard G24, forgotten snapshot). Raft records its own
+// snapshot between Persist and Release, and records an installed snapshot after Restore.
 type SnapshotOrder struct {
-	lock     chan struct{} // full while it is held, which may include a wait for the disk
-	restores uint64        // written with the lock, by the goroutine of the state machine
+	lock     chan struct{} // a mutex, held while it contains a value; the holder may wait for the disk
+	restores uint64        // the number of restores; written under lock, only by the state machine's goroutine
 }
 
-// NewSnapshotOrder returns the order for one state machine.
+// NewSnapshotOrder returns a SnapshotOrder for one state machine.
 func NewSnapshotOrder() *SnapshotOrder { return &SnapshotOrder{lock: make(chan struct{}, 1)} }
 
 // Restored must be called at the end of a successful FSM.Restore.
@@ -26,7 +26,8 @@ func (o *SnapshotOrder) Restored() {
 	<-o.lock
 }
 
-// Guard wraps the result of FSM.Snapshot, so that its Persist fails after a later restore.
+// Guard wraps the result of FSM.Snapshot, so that its Persist fails if another snapshot has been
+// restored in the meantime.
 func (o *SnapshotOrder) Guard(s raft.FSMSnapshot) raft.FSMSnapshot {
 	return &orderedSnapshot{inner: s, order: o, restores: o.restores}
 }
@@ -34,7 +35,7 @@ func (o *SnapshotOrder) Guard(s raft.FSMSnapshot) raft.FSMSnapshot {
 type orderedSnapshot struct {
 	inner     raft.FSMSnapshot
 	order     *SnapshotOrder
-	restores  uint64 // when it was begun
+	restores  uint64 // the value of order.restores when the snapshot was begun
 	holdsLock bool
 }
 

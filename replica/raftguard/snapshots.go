@@ -11,16 +11,17 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// answerLateSnapshot answers a snapshot as installed if this replica has all of its entries (guard
-// G5, late snapshot; rule 6 in figure 13 of the Raft paper). Raft would install it. That rolls the
-// state machine back, and makes raft forget the changes of members that follow in the log. A leader
-// of an earlier term is told the newer one.
+// answerLateSnapshot acknowledges a snapshot without installing it if this replica already has all
+// entries that the snapshot covers (guard G5, late snapshot; rule 6 in figure 13 of the Raft
+// paper). Raft would install the snapshot, which would roll the state machine back and make raft
+// forget the membership changes that follow in the log. If the sender's term is out of date, the
+// reply is a refusal with the current term.
 func (t *transport) answerLateSnapshot(rpc raft.RPC) bool {
 	request, ok := rpc.Command.(*raft.InstallSnapshotRequest)
 	if !ok {
 		return false
 	}
-	t.awaitMainLoop() // it may be storing these entries
+	t.awaitMainLoop() // raft may just be storing the entries that the snapshot covers
 	r := t.raft.Load()
 	late, err := t.hasEntriesOf(r, request)
 	if err != nil {
@@ -54,11 +55,13 @@ func (t *transport) hasEntriesOf(r *raft.Raft, snapshot *raft.InstallSnapshotReq
 	}
 }
 
-// withSnapshotCheck makes reading the snapshot of a message fail if it could not be restored. Raft
-// stores a snapshot before it restores it, and the replica would never start again with it.
+// withSnapshotCheck wraps the reader of an InstallSnapshot message, so that reading fails if the
+// snapshot could not be restored. Raft stores a snapshot before it restores it, and with an invalid
+// snapshot on its disk the replica could never start again.
 //
-// Reading also fails at a candidate (guard G22, stale quorum). Raft's main loop is the reader, so
-// the role cannot change between this check and the end of the installation.
+// Reading also fails while this replica is a candidate (guard G22, stale quorum). Raft reads the
+// snapshot on its main loop, so the role cannot change between this check and the end of the
+// installation.
 func (t *transport) withSnapshotCheck(rpc raft.RPC) raft.RPC {
 	if request, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
 		rpc.Reader = &checkedReader{from: rpc.Reader, check: func(r io.Reader) error {
@@ -71,8 +74,9 @@ func (t *transport) withSnapshotCheck(rpc raft.RPC) raft.RPC {
 	return rpc
 }
 
-// checkedReader passes on what check reads, and ends with its error. The first Read starts a
-// goroutine, which ends when everything was read. Raft reads a snapshot to its end or not at all.
+// checkedReader passes the data of from through check, and returns the error of check at the end of
+// the data. The first Read starts a goroutine, which ends once all data has been read. The
+// goroutine cannot leak, because raft reads a snapshot either completely or not at all.
 type checkedReader struct {
 	from   io.Reader
 	check  func(io.Reader) error
@@ -86,14 +90,15 @@ func (r *checkedReader) Read(b []byte) (int, error) {
 		r.passed, w = io.Pipe()
 		go func() {
 			err := r.check(io.TeeReader(r.from, w))
-			_, _ = io.Copy(io.Discard, r.from) // raft would take the rest for the next message
+			_, _ = io.Copy(io.Discard, r.from) // drain the snapshot, or raft would parse the rest of it as the next message
 			w.CloseWithError(err)
 		}()
 	}
 	return r.passed.Read(b)
 }
 
-// SentSnapshots are the snapshots that this replica is sending. Raft does not tell their progress.
+// SentSnapshots tracks the snapshots that this replica is sending, because raft does not report
+// their progress.
 type SentSnapshots struct {
 	mu  sync.Mutex
 	all []*sentSnapshot // oldest first
@@ -114,7 +119,8 @@ func (s *sentSnapshot) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// track lists a snapshot for the replica to while send runs. send must read the reader it gets.
+// track calls send, and includes the transfer to the replica named to in Progress until send
+// returns. send must read the snapshot from the reader that it is given.
 func (s *SentSnapshots) track(to string, size int64, content io.Reader, send func(io.Reader) error) error {
 	one := &sentSnapshot{content: content, to: to, size: size}
 	s.mu.Lock()

@@ -13,15 +13,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// streamLayer makes raft's connections. Raft's addresses are replica ids, which are looked up at
-// each dial, so a member may come back with another network address. When raft stops it waits for
-// answers and for a snapshot that it is receiving. From a peer that is frozen or cut off these
-// would take several RPC timeouts, so Close ends all connections.
+// streamLayer provides raft's connections. Raft's addresses are replica ids, which are resolved at
+// each dial, so a member can come back with a different network address.
+//
+// Close closes all connections. When raft shuts down, it waits for outstanding answers and for any
+// snapshot that it is receiving, and with a frozen or unreachable peer that would take several RPC
+// timeouts.
 type streamLayer struct {
 	cfg      *Config
-	received *atomic.Uint64 // bytes of requests
+	received *atomic.Uint64 // counts the bytes of incoming requests
 	accept   chan net.Conn
-	done     context.Context // ends with the layer, and with it every dial
+	done     context.Context // cancelled by Close, which also aborts all dials
 	end      context.CancelFunc
 
 	mu struct {
@@ -45,7 +47,8 @@ type raftConn struct {
 	shape    messageShape
 }
 
-// Read implements net.Conn. It closes a connection that misses the deadline of setReadDeadline.
+// Read implements net.Conn. It checks the received bytes with messageShape, and closes an accepted
+// connection that misses the deadline of setReadDeadline.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.accepted {
@@ -118,17 +121,19 @@ func (s *streamLayer) Close() error {
 	return nil
 }
 
-// snapshotReader reads a snapshot that a peer sends. Raft reads it on its main loop, without a
-// deadline. If the sender or the network dies meanwhile, the node would neither vote nor follow
-// until its kernel gives the connection up.
+// snapshotReader adds a timeout to the reading of a snapshot that a peer sends. Raft reads the
+// snapshot on its main loop, without a deadline. If the sender or the network failed during the
+// transfer, the replica could neither vote nor follow a leader until the kernel gave up on the
+// connection.
 type snapshotReader struct {
 	io.Reader
 	layer *streamLayer
-	most  time.Duration // between two bytes
+	most  time.Duration // the longest wait for the next bytes
 }
 
-// Read implements io.Reader. It does not know which connection carries the snapshot, so all
-// accepted ones get the deadline. Idle ones may be closed by that; the sender dials again.
+// Read implements io.Reader. It cannot tell which connection carries the snapshot, so it sets the
+// deadline on all accepted connections. That may close idle connections, which is harmless because
+// their senders dial again.
 func (r snapshotReader) Read(b []byte) (int, error) {
 	r.layer.setReadDeadline(time.Now().Add(r.most))
 	n, err := r.Reader.Read(b)
@@ -143,7 +148,7 @@ func (s *streamLayer) setReadDeadline(deadline time.Time) {
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
 		if c.accepted {
-			_ = c.SetReadDeadline(deadline) // of a connection that is closed
+			_ = c.SetReadDeadline(deadline) // fails only if the connection is closed
 		}
 	}
 }

@@ -9,19 +9,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Supervisor starts the raft instance of a Handle, and replaces it when it is stuck. One goroutine
-// uses it.
+// Supervisor starts the raft instance of a Handle, and replaces the instance when it is stuck. A
+// Supervisor is not safe for concurrent use.
 type Supervisor struct {
 	cfg    *Config
 	handle *Handle
 
 	restoresChecked, restoresWarned uint64    // see restoredOverConflict
-	missingEntriesSince             time.Time // see halfTruncated; zero: none are missing
-	unrestoredSince                 time.Time // see snapshotUnrestored; zero: all are restored
+	missingEntriesSince             time.Time // see halfTruncated; zero if no entries are missing
+	unrestoredSince                 time.Time // see snapshotUnrestored; zero if the newest snapshot is restored
 }
 
-// Start starts the first instance of h. In the end the caller stops calling Repair, and then closes
-// h.Instance().
+// Start starts the first instance of h. To shut down, the caller must first stop calling Repair,
+// and then close h.Instance().
 func Start(h *Handle, cfg Config) (*Supervisor, error) {
 	in, err := startInstance(h, &cfg)
 	if err != nil {
@@ -31,10 +31,10 @@ func Start(h *Handle, cfg Config) (*Supervisor, error) {
 	return &Supervisor{cfg: &cfg, handle: h}, nil
 }
 
-// Repair ends states that raft does not leave by itself, by replacing the raft instance on the same
-// stores (guard G8, stuck instance). The state machine stays as it is: raft restores a snapshot
-// that the state machine already contains, which changes nothing. Call it a few times a second
-// while the disk is ok.
+// Repair checks for states from which raft cannot recover, and ends them by starting a new raft
+// instance on the same stores (guard G8, stuck instance). The state machine is kept. The new
+// instance restores the newest snapshot, which has no effect if the state machine already contains
+// it. Call Repair a few times a second while the disk is healthy.
 func (s *Supervisor) Repair() {
 	if in := s.handle.instance.Load(); in != nil && in.log.hasUnstoredMembers.Load() {
 		s.replaceRaft("raft uses a change of members that it could not store", nil)
@@ -48,34 +48,36 @@ func (s *Supervisor) Repair() {
 		return
 	}
 	if s.halfTruncated() {
-		// A TODO in raft's appendEntries: it removed entries that contradict the leader's and then
-		// could not store the leader's. It still counts on the removed entries, does not find them,
-		// and refuses every message.
+		// This case is a TODO in raft's appendEntries: raft has deleted entries that conflict with
+		// the leader's log, and has then failed to store the leader's entries. It still believes
+		// that it has the deleted entries, cannot find them, and refuses every message.
 		s.replaceRaft("raft counts on log entries that are not there", nil)
 		s.missingEntriesSince = time.Time{}
 		return
 	}
 	if s.snapshotUnrestored() {
-		// A snapshot from the leader was stored but could not be read at once. If the next one ends
-		// earlier, raft deletes it as the older one, and can never restore it. A new instance
-		// restores the newest.
+		// A snapshot from the leader was stored, but could not be read back right away. If the
+		// leader's next snapshot has a lower index, raft deletes that snapshot as the older one,
+		// and so never restores either of them. A new instance restores the newest snapshot.
 		s.replaceRaft("raft does not use the newest snapshot", nil)
 		s.unrestoredSince = time.Time{}
 		return
 	}
 	if s.restoredOverConflict() {
-		// hashicorp/raft#697: the log has the snapshot's last entry with another term. So the
-		// follower refuses the next entries, gets the same snapshot, and so on. That log entry
-		// contradicts a committed one, so neither it nor any entry after it was committed. All
-		// entries before it are in the snapshot.
+		// hashicorp/raft#697: the log has an entry with the snapshot's last index, but with a
+		// different term. The follower therefore refuses the next entries, gets the same snapshot
+		// again, and so on forever. It is safe to delete the whole log: the entry conflicts with a
+		// committed entry, so neither it nor any later entry was committed, and the snapshot covers
+		// all earlier entries.
 		s.replaceRaft("the log contradicts the snapshot that was installed", s.deleteConflictingLog)
 	}
 }
 
-// transferStuck reports whether this node leads and has refused all writes for three election
-// timeouts because of a transfer. Raft ends a transfer itself within one. A transfer that succeeds
-// leaves refusals behind, too, but then this node does not lead. A leader that is stuck from the
-// start of its term shows it by its first entry.
+// transferStuck reports whether this replica is the leader and has refused all writes for three
+// election timeouts because of a leadership transfer. Normally raft ends a transfer within one
+// election timeout. A successful transfer also causes refusals, but afterwards this replica is no
+// longer the leader. A leader that is stuck from the start of its term is detected even without
+// client writes, because raft refuses the entry that starts the term.
 func (s *Supervisor) transferStuck() bool {
 	r := s.handle.Raft()
 	if r == nil || r.State() != raft.Leader {
@@ -87,14 +89,14 @@ func (s *Supervisor) transferStuck() bool {
 	return since != 0 && now-since > 3*timeout && now-s.handle.transferring.last.Load() < timeout
 }
 
-// halfTruncated reports whether raft counts on entries that are not in the log, for longer than a
-// truncation may take.
+// halfTruncated reports whether raft's last index has been beyond the end of the log for longer
+// than a normal truncation can take.
 func (s *Supervisor) halfTruncated() bool {
 	r := s.handle.Raft()
 	if r == nil {
 		return false
 	}
-	believed := r.LastIndex() // read first: an entry is stored or pending before raft believes in it
+	believed := r.LastIndex() // read this first: raft advances its last index only after the entry is stored or pending
 	stored, err := s.handle.Instance().log.LastIndex()
 	if err != nil || stored >= believed || s.endsWithSnapshot(r, believed) {
 		s.missingEntriesSince = time.Time{}
@@ -106,8 +108,8 @@ func (s *Supervisor) halfTruncated() bool {
 	return time.Since(s.missingEntriesSince) > 2*s.cfg.DiskStallTimeout
 }
 
-// snapshotUnrestored reports whether a readable snapshot is ahead of what raft knows, for longer
-// than it takes to begin restoring it.
+// snapshotUnrestored reports whether a readable snapshot has been ahead of raft's applied index for
+// so long that raft should have begun to restore it.
 func (s *Supervisor) snapshotUnrestored() bool {
 	r := s.handle.Raft()
 	if r == nil {
@@ -126,19 +128,22 @@ func (s *Supervisor) snapshotUnrestored() bool {
 	return time.Since(s.unrestoredSince) > 2*s.cfg.DiskStallTimeout
 }
 
-// endsWithSnapshot reports whether raft has its last index from the newest snapshot, and not from
-// the log. If the snapshot can not be read, the answer is yes.
+// endsWithSnapshot reports whether raft's last index comes from the newest snapshot rather than
+// from the log. It also returns true if the snapshots cannot be read, so that raft is not replaced
+// on a guess.
 func (s *Supervisor) endsWithSnapshot(r *raft.Raft, last uint64) bool {
 	newest, _, err := s.cfg.Stores.Snapshots.Newest()
 	if err == nil && newest == last {
-		// If log and snapshot end at the same index, raft takes the term of the log's entry.
+		// If raft believes that its log ends at the same index as the snapshot, it uses the log
+		// entry's term, so the entry must exist.
 		return r.Stats()["last_log_index"] != strconv.FormatUint(last, 10)
 	}
 	return err != nil || newest > last
 }
 
-// restoredOverConflict is snapshotConflict, once after each restore. After an error the next call
-// tries again: a snapshot that comes a second time is not restored.
+// restoredOverConflict runs snapshotConflict once after each restore. If the comparison fails with
+// an error, the next call repeats it. Waiting for another restore would not work, because a
+// snapshot that arrives a second time is not restored again.
 func (s *Supervisor) restoredOverConflict() bool {
 	restores, _ := s.cfg.FSM.Restores()
 	if restores == s.restoresChecked {
@@ -157,7 +162,8 @@ func (s *Supervisor) restoredOverConflict() bool {
 	return conflict
 }
 
-// snapshotConflict reports whether the log has the newest snapshot's last entry with another term.
+// snapshotConflict reports whether the log has an entry with the last index of the newest snapshot,
+// but with a different term.
 func (s *Supervisor) snapshotConflict() (bool, error) {
 	index, term, err := s.cfg.Stores.Snapshots.Newest()
 	if err != nil || index == 0 {
@@ -173,7 +179,8 @@ func (s *Supervisor) snapshotConflict() (bool, error) {
 	return entry.Term != term, nil
 }
 
-// deleteConflictingLog compares again: until raft stopped, a leader may have replaced the entries.
+// deleteConflictingLog deletes the whole log if it conflicts with the newest snapshot. It checks
+// for the conflict again, because a leader may have replaced the entries before raft stopped.
 func (s *Supervisor) deleteConflictingLog() error {
 	if conflict, err := s.snapshotConflict(); !conflict {
 		return err
@@ -189,8 +196,8 @@ func (s *Supervisor) deleteConflictingLog() error {
 	return s.cfg.Stores.Log.DeleteRange(first, last)
 }
 
-// replaceRaft stops the raft instance, runs fix on the stores unless it is nil, and starts a new
-// instance.
+// replaceRaft stops the raft instance, calls fix to repair the stores if fix is not nil, and starts
+// a new instance.
 func (s *Supervisor) replaceRaft(reason string, fix func() error) {
 	s.cfg.Logger.Warn("replacing the raft instance", "reason", reason)
 	s.cfg.Repairs.Inc()
@@ -199,7 +206,7 @@ func (s *Supervisor) replaceRaft(reason string, fix func() error) {
 	defer cancel()
 	err := old.Close(ctx)
 	if err != nil && s.handle.ctx.Err() != nil {
-		s.handle.instance.Store(old) // closing: Close waits for it
+		s.handle.instance.Store(old) // the replica is closing; put the instance back so that the controller's Close waits for it
 		return
 	}
 	if err == nil && fix != nil {

@@ -16,32 +16,34 @@ import (
 // errDiskNotOK refuses outgoing raft messages while the disk is not ok (guard G7, failed disk).
 var errDiskNotOK = errors.New("this node's disk is not ok: its raft messages are held back")
 
-// Traffic is what the transports of a replica share. It outlives them.
+// Traffic holds the state that a replica's transports share. It survives when the raft instance and
+// its transport are replaced.
 type Traffic struct {
-	ReceivedBytes atomic.Uint64 // of raft's requests
+	ReceivedBytes atomic.Uint64 // total size of the Raft requests received
 	SentSnapshots SentSnapshots
 
 	idleEnded await.Broadcast // fires when the log has new entries, and when a transfer begins
-	transfers atomic.Int32    // of leadership, under way
+	transfers atomic.Int32    // the number of leadership transfers in progress
 }
 
-// transport is raft's NetworkTransport with guards. Incoming messages pass them in relay. Outgoing
-// ones pass holdRemoval, checkDisk and checkOldEntries.
+// transport adds the guards to raft's NetworkTransport. Incoming messages pass through the guards
+// in relay. Outgoing messages pass through holdRemoval, checkDisk and checkOldEntries.
 //
-// It also repeats failed replication messages as long as this node leads. Raft itself would wait up
-// to 10 s after repeated failures, also when the follower is well again.
+// It also retries failed replication messages for as long as this replica is the leader. Raft
+// itself would back off for up to 10 s after repeated failures, even if the follower has recovered
+// in the meantime.
 type transport struct {
 	*raft.NetworkTransport
 	cfg      *Config
 	traffic  *Traffic
 	raft     *lateRaft
 	log      guardedLog
-	early    *earlyLog // inside log
+	early    *earlyLog // the earlyLog that log wraps
 	stream   *streamLayer
 	stop     chan struct{} // closed when raft has stopped
 	inbound  chan raft.RPC
 	contacts *contacts
-	check    messageCheck // of relay
+	check    messageCheck // used only by relay
 }
 
 const replicateRetry = 50 * time.Millisecond
@@ -57,16 +59,16 @@ func newTransport(cfg *Config, traffic *Traffic, log guardedLog, early *earlyLog
 	}
 }
 
-// SetHeartbeatHandler ignores the handler, so heartbeats go through raft's main loop like all
-// messages (guard G1, heartbeat race). The handler changes the term beside the main loop, and
-// replicas can diverge (hashicorp/raft#695).
+// SetHeartbeatHandler ignores the handler, so that heartbeats go through raft's main loop like all
+// other messages (guard G1, heartbeat race). Raft's handler changes the term concurrently with the
+// main loop, which can make replicas diverge (hashicorp/raft#695).
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // Consumer implements raft.Transport. relay fills the channel.
 func (t *transport) Consumer() <-chan raft.RPC { return t.inbound }
 
-// relay gives incoming messages to raft, except those that it answers itself, until stop is closed.
-// Instance.Close waits for it.
+// relay runs the guards on each incoming message, and passes the message to raft unless a guard has
+// answered it. It returns when stop is closed; Instance.Close waits for that.
 func (t *transport) relay() {
 	inner := t.NetworkTransport.Consumer()
 	for {
@@ -84,7 +86,7 @@ func (t *transport) relay() {
 				rpc.Reader = snapshotReader{rpc.Reader, t.stream, t.cfg.RPCTimeout}
 			}
 			t.openVote(rpc)
-			limitCommitIndex(rpc) // first: the next calls may remove the previous index
+			limitCommitIndex(rpc) // must come first, because the next two calls may clear PrevLogEntry
 			t.skipApplied(rpc)
 			t.matchBeforeLog(rpc)
 			select {
@@ -96,9 +98,9 @@ func (t *transport) relay() {
 	}
 }
 
-// awaitMainLoop waits until raft has finished the message before this one, or has stopped. Raft
-// takes one message at a time, and refuses one without a header silently. The caller must have
-// given it that message.
+// awaitMainLoop waits until raft has finished processing the last message that the caller gave it,
+// or has stopped. It works by sending a dummy message: raft takes only one message at a time, and
+// silently refuses a message that has no header.
 func (t *transport) awaitMainLoop() { t.giveToMainLoop(nil) }
 
 // giveToMainLoop gives raft a message whose answer nobody reads, unless raft has stopped.
@@ -109,21 +111,24 @@ func (t *transport) giveToMainLoop(command any) {
 	}
 }
 
-// answerUnread answers a message with a snapshot that is not used. Whatever the answer, the
-// snapshot must be read from the connection first.
+// answerUnread answers an InstallSnapshot message whose snapshot is not going to be installed. It
+// discards the snapshot first, because the snapshot must be read from the connection before any
+// answer is sent.
 func answerUnread(rpc raft.RPC, response any, err error) {
-	go func() { // one for each such connection; ends with it
+	go func() { // at most one goroutine per connection, which ends when the connection does
 		_, _ = io.Copy(io.Discard, rpc.Reader)
 		rpc.Respond(response, err)
 	}()
 }
 
-// logEnd is the index of the last entry, pending or stored (R6). An entry is stored before it stops
-// being pending, so the order of the calls matters.
+// logEnd returns the index of the last entry, whether it is pending or stored (rule R6). It must
+// read the pending entries first. An entry is stored before it stops being pending, so in the other
+// order both calls could miss it.
 func (t *transport) logEnd() uint64 { return max(t.early.lastPending(), t.cfg.Stores.Log.Stored()) }
 
-// checkDisk lets no message out while the disk is full or stalled, so that the others elect a new
-// leader. The one exception is Instance.SendTimeoutNow.
+// checkDisk returns an error while the disk is full or stalled. The transport then sends no
+// messages, so that the other replicas elect a new leader. Only Instance.SendTimeoutNow skips this
+// check.
 func (t *transport) checkDisk() error {
 	if t.cfg.Disk.State() != raftstore.DiskOK {
 		return errDiskNotOK
@@ -135,7 +140,7 @@ func (t *transport) checkDisk() error {
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	shorten(args)
 	if isHeartbeat(args) && !t.holdHeartbeat(id, args.Term) {
-		*resp = raft.AppendEntriesResponse{Term: args.Term} // raft would log an error
+		*resp = raft.AppendEntriesResponse{Term: args.Term} // drop the heartbeat without returning an error, which raft would log
 		return nil
 	}
 	for {
@@ -163,8 +168,8 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 }
 
-// storageRefused reports whether a follower's answer says that it could not store entries which fit
-// its log.
+// storageRefused reports whether a follower refused entries because it could not store them, rather
+// than because they do not match its log or have an old term.
 func storageRefused(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) bool {
 	return !resp.Success && !resp.NoRetryBackoff && resp.Term == args.Term
 }
@@ -190,7 +195,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err := t.checkDisk(); err != nil {
 		return err
 	}
-	if t.isTermOver(args.Term) { // the follower could receive all of it, only to refuse it (G15)
+	if t.isTermOver(args.Term) { // otherwise the follower might receive the whole snapshot only to refuse it (guard G15)
 		return errTermOver
 	}
 	return t.traffic.SentSnapshots.track(string(id), args.Size, data, func(data io.Reader) error {

@@ -16,14 +16,15 @@ import (
 
 // DamageAdvice is the end of every message about a damaged directory.
 //
-// It does not recommend a copy of the directory: an older one lacks votes and entries that the node
-// has acknowledged.
+// It does not recommend restoring a copy of the directory, because an older copy lacks votes and
+// entries that the node has acknowledged.
 const DamageAdvice = "keep this data directory for inspection, and start the node under the same name with an empty one: it gets its data again from the other nodes (a cluster of one node needs a backup: kvorum restore)"
 
 var errLogInUse = errors.New("is in use by another process")
 
-// removeUnfinishedLogFile removes a log file whose making was ended by a crash or an error of the
-// disk. It is only for a directory that is not formed: there no entry or vote was stored yet.
+// removeUnfinishedLogFile removes a log file whose creation was interrupted by a crash or a disk
+// error. Call it only for a directory that is not formed (see Identity.Formed), where no entry or
+// vote has been stored yet.
 func removeUnfinishedLogFile(path string) error {
 	err := checkLogFile(path, false)
 	if err == nil || errors.Is(err, errLogInUse) {
@@ -32,10 +33,10 @@ func removeUnfinishedLogFile(path string) error {
 	return os.Remove(path)
 }
 
-// checkLogFile checks the bbolt file before bbolt maps it into memory: on a truncated file the
-// process would be ended by a signal. A new file is durable before the shard is formed. If it is
-// missing later, acknowledged entries and votes are lost with it, as on a wiped disk (guard G11,
-// wiped disk).
+// checkLogFile checks the bbolt file before bbolt maps it into memory, because accessing the
+// mapping of a truncated file would kill the process with a signal. The file is made durable before
+// the directory is marked as formed. So if a formed directory lacks the file, acknowledged entries
+// and votes have been lost, just as on a wiped disk (guard G11).
 func checkLogFile(path string, formed bool) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +54,7 @@ func checkLogFile(path string, formed bool) error {
 		return err
 	}
 	if info.Size() == 0 && !formed {
-		// a crash before bbolt wrote anything; no entry or vote was stored yet
+		// The process crashed before bbolt wrote anything, so no entry or vote was stored yet.
 		return nil
 	}
 	meta, err := readBoltMeta(f, info.Size())
@@ -82,9 +83,10 @@ type boltMeta struct {
 	transaction uint64
 }
 
-// readBoltMeta returns the newest valid meta page. A crash can leave one of the two half written;
-// then the other counts. But a page with a single wrong bit was complete once, and is an error:
-// bbolt would go back by one transaction, and lose entries or a vote.
+// readBoltMeta returns the newest valid meta page. bbolt has two meta pages. A crash can leave one
+// of them half written, and then the other one applies. But a page with only a single wrong bit was
+// once written completely, so it is reported as damage. bbolt would silently go back by one
+// transaction, and lose entries or a vote.
 func readBoltMeta(f io.ReaderAt, size int64) (boltMeta, error) {
 	var newest, damaged boltMeta
 	for _, pageSize := range []int64{4096, 8192, 16384, 32768, 65536, 1024, 2048} {
@@ -131,8 +133,8 @@ func newerMeta(a, b boltMeta) boltMeta {
 	return a
 }
 
-// fixOneBit returns the meta page that b would be with one bit changed, or the zero value if there
-// is none. It does not change b.
+// fixOneBit returns the valid meta page that results from flipping one bit of b, or the zero value
+// if there is no such page. b is unchanged when it returns.
 func fixOneBit(b []byte, pageSize int64) boltMeta {
 	for bit := range 8 * len(b) {
 		b[bit/8] ^= 1 << (bit % 8)
@@ -145,8 +147,9 @@ func fixOneBit(b []byte, pageSize int64) boltMeta {
 	return boltMeta{}
 }
 
-// checkBoltPages reads all pages. bbolt panics on some kinds of damage; that is returned as an
-// error, too. The file of a formed shard must have both buckets of raft-boltdb.
+// checkBoltPages reads and checks all pages. bbolt panics on some kinds of damage; such a panic is
+// returned as an error. The file of a formed directory must contain both bbolt buckets that
+// raft-boltdb uses.
 func checkBoltPages(path string, f io.ReaderAt, size int64, formed bool) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -161,7 +164,7 @@ func checkBoltPages(path string, f io.ReaderAt, size int64, formed bool) (err er
 		return fmt.Errorf("%s is corrupt (%w); %s", path, err, DamageAdvice)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	meta, err := readBoltMeta(f, size) // again: now we hold the file's lock
+	meta, err := readBoltMeta(f, size) // read it again, now that this process holds the file's lock
 	if err == nil {
 		err = checkBoltTree(f, meta)
 	}
@@ -170,7 +173,7 @@ func checkBoltPages(path string, f io.ReaderAt, size int64, formed bool) (err er
 	}
 	return db.View(func(tx *bolt.Tx) error {
 		var first error
-		for e := range tx.Check() { // drained: the checker blocks otherwise
+		for e := range tx.Check() { // read all errors, or bbolt's checking goroutine would block
 			if first == nil {
 				first = fmt.Errorf("%s is corrupt (%w); %s", path, e, DamageAdvice)
 			}

@@ -9,11 +9,16 @@ import (
 	"slices"
 )
 
-// Layout of a bbolt page (little endian): id 8, flags 2, count 2, overflow 4; then count elements
-// of 16 bytes. A branch element is position 4 (from the element itself), key size 4, child page 8;
-// a leaf element is flags 4, position 4, key size 4, value size 4. The value of a leaf element with
-// the bucket flag begins with the bucket's root page 8 and a sequence 8; with root 0 the bucket's
-// own page, a leaf, follows in the value.
+// The layout of a bbolt page, little endian, with sizes in bytes:
+//
+//   - The header is: id (8), flags (2), count (2), overflow (4). It is followed by count elements
+//     of 16 bytes each.
+//   - A branch element is: position of the key relative to the element (4), key size (4), child
+//     page (8).
+//   - A leaf element is: flags (4), position (4), key size (4), value size (4).
+//   - If a leaf element has the flag for a bbolt bucket, its value starts with the bucket's root
+//     page (8) and a sequence number (8). If the root page is 0, the bucket's only page, a leaf,
+//     follows inside the value.
 const (
 	boltPageHeader   = 16
 	boltElement      = 16
@@ -23,15 +28,15 @@ const (
 	boltIsBucket     = 0x01
 )
 
-// boltTree checks every page that can be reached from the root. It runs before bbolt's own check,
-// which panics on much damage, in a goroutine of its own: nobody can recover from that, and the
-// process would end without a message.
+// boltTree checks every page that can be reached from the root. It must run before bbolt's own
+// check. That check panics on many kinds of damage, and does so in a goroutine of its own, where we
+// cannot recover. The process would then die without a useful message.
 type boltTree struct {
 	file io.ReaderAt
 	meta boltMeta
 	seen map[uint64]bool
-	// buffers of pages that are checked. All leaves use the same one, which stays in the
-	// CPU's cache.
+	// spare holds the buffers of pages whose check is complete, for reuse. All leaves thus share
+	// one buffer, which stays in the CPU cache.
 	spare [][]byte
 }
 
@@ -55,7 +60,7 @@ func (t *boltTree) page(id uint64) error {
 	}
 	overflow := uint64(binary.LittleEndian.Uint32(head[12:]))
 	if binary.LittleEndian.Uint64(head) != id || overflow >= t.meta.pages-id {
-		return fmt.Errorf("page %d has the head of another", id)
+		return fmt.Errorf("page %d has an invalid header", id)
 	}
 	content := t.buffer(int64(overflow+1) * t.meta.pageSize)
 	defer func() { t.spare = append(t.spare, content) }()
@@ -68,7 +73,7 @@ func (t *boltTree) page(id uint64) error {
 	return nil
 }
 
-// buffer returns a spare buffer or a new one, with any content.
+// buffer returns a reused or new buffer of the given size. Its content is undefined.
 func (t *boltTree) buffer(size int64) (b []byte) {
 	if n := len(t.spare); n > 0 {
 		b, t.spare = t.spare[n-1], t.spare[:n-1]
@@ -76,7 +81,7 @@ func (t *boltTree) buffer(size int64) (b []byte) {
 	return slices.Grow(b[:0], int(size))[:size]
 }
 
-// elements checks the elements of a page, or of a bucket's page inside a value.
+// elements checks the elements of a page, or of a page that a bbolt bucket stores inside a value.
 func (t *boltTree) elements(page []byte) error {
 	if len(page) < boltPageHeader {
 		return errors.New("it is incomplete")
@@ -96,7 +101,7 @@ func (t *boltTree) elements(page []byte) error {
 		}
 		start := uint64(at) + position
 		if start+keySize+valueSize > uint64(len(page)) {
-			return fmt.Errorf("element %d reaches beyond it", i)
+			return fmt.Errorf("element %d extends beyond the end of the page", i)
 		}
 		key := page[start : start+keySize]
 		if i > 0 && bytes.Compare(before, key) >= 0 {

@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// A close mark is an empty file that says: this replica was closed cleanly, so raft.db has its
-// whole log. Its name ends with the journal's position at that time. A start removes it, which
-// needs no space on a full disk.
+// A close mark is an empty file which records that the replica was closed cleanly, so that raft.db
+// contains its whole log. The file's name ends with the journal's position at that time. The next
+// start deletes the file, which works even on a full disk.
 const closeMarkPrefix = "closed-at-"
 
-// readCloseMark returns the position in the mark of a replica's directory; 0 if there is none.
+// readCloseMark returns the journal position from the close mark in a replica's directory, or 0 if
+// there is no close mark.
 func readCloseMark(directory string) (position uint64, err error) {
 	entries, err := os.ReadDir(directory)
 	for _, entry := range entries {
@@ -28,7 +29,7 @@ func closeMarkPath(directory string, position uint64) string {
 	return filepath.Join(directory, fmt.Sprint(closeMarkPrefix, position))
 }
 
-// writeCloseMark does not sync: a mark that is lost does no harm.
+// writeCloseMark creates a close mark. It does not sync, because losing the mark does no harm.
 func writeCloseMark(directory string, position uint64) error {
 	return os.WriteFile(closeMarkPath(directory, position), nil, 0o600)
 }

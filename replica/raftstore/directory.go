@@ -11,7 +11,8 @@ import (
 	"sync"
 )
 
-// Directory is a node's data directory. Its identity file is replaced atomically and durably.
+// Directory is the data directory of a replica. Its identity file is always replaced atomically and
+// durably.
 type Directory struct {
 	path string
 
@@ -21,9 +22,9 @@ type Directory struct {
 	}
 }
 
-// OpenDirectory opens the data directory of the replica that want describes, or makes a new one;
-// want.Disk and want.Peers are for a new one. It returns an error, and changes
-// nothing, if the directory belongs to another node or to another program.
+// OpenDirectory opens the data directory of the replica that want describes, or creates it.
+// want.Disk and want.Peers are used only when the directory is created. If the directory belongs to
+// another node or another program, OpenDirectory changes nothing and returns an error.
 func OpenDirectory(path string, want Identity) (*Directory, error) {
 	if err := MakeDirectory(path); err != nil {
 		return nil, fmt.Errorf("data directory %s cannot be made: %w; give another with --data", path, err)
@@ -47,7 +48,7 @@ func OpenDirectory(path string, want Identity) (*Directory, error) {
 	return d, nil
 }
 
-// newDirectory makes an empty directory the data directory of the node that id describes.
+// newDirectory turns an empty directory into the data directory of the replica that id describes.
 func newDirectory(path string, id Identity) (*Directory, error) {
 	if err := refuseForeignFiles(path); err != nil {
 		return nil, err
@@ -64,8 +65,8 @@ func newDirectory(path string, id Identity) (*Directory, error) {
 	return d, d.save(id)
 }
 
-// refuseForeignFiles returns an error if a directory without an identity file has anything in it:
-// it belongs to another program, or its identity file was lost.
+// refuseForeignFiles returns an error if a directory without an identity file is not empty. Such a
+// directory belongs to another program, or has lost its identity file.
 func refuseForeignFiles(path string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -81,8 +82,7 @@ func refuseForeignFiles(path string) error {
 	return nil
 }
 
-// IsUnused reports whether a directory has at most its identity: no log, no vote, and no other
-// file.
+// IsUnused reports whether a directory contains nothing but, at most, its identity file.
 func IsUnused(path string) bool {
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
@@ -100,7 +100,7 @@ func NewID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// Identity returns a copy of what the directory says of itself.
+// Identity returns a copy of the directory's identity.
 func (d *Directory) Identity() Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,9 +113,9 @@ func (d *Directory) Identity() Identity {
 	return id
 }
 
-// Learn stores the disk id of a peer, durably, the first time that the peer is met. Later it
-// reports whether the peer still has that disk. If not, the disk was wiped or swapped, and the peer
-// must not take part in the shard (guard G11, wiped disk).
+// Learn durably stores a peer's disk id on first contact. On later contacts it reports whether the
+// peer still has the same disk id. If not, the peer's disk was wiped or swapped, and the peer must
+// not take part in the shard (guard G11, wiped disk).
 func (d *Directory) Learn(node, disk string) (isSame bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -130,7 +130,8 @@ func (d *Directory) Learn(node, disk string) (isSame bool, err error) {
 	return true, nil
 }
 
-// SetFormed records, durably, that Raft starts here. From then on its files must exist.
+// SetFormed durably records that Raft is about to start in this directory. From then on, missing
+// Raft files count as damage.
 func (d *Directory) SetFormed() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -141,7 +142,8 @@ func (d *Directory) SetFormed() error {
 	return d.save(d.mu.identity)
 }
 
-// setJournal records, durably, where the newest log entries are.
+// setJournal durably records which journal, and which stream in it, holds the replica's newest log
+// entries.
 func (d *Directory) setJournal(journal, stream uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,13 +1,13 @@
-// Package raftstore keeps on disk what a replica must not forget: Raft's log, its term and vote,
-// its snapshots, and whose data directory it is.
+// Package raftstore keeps on disk what a replica must not forget: Raft's log, term and vote, the
+// snapshots, and the identity of the data directory.
 //
-// Where does a log entry become durable? Raft calls Log.StoreLogs (log.go), which returns once the
-// entry is synced in the node's journal. A follower acknowledges an entry only after that. A leader
-// replicates meanwhile, but commits only after that (../raftguard/EARLY.md).
+// A log entry becomes durable in Log.StoreLogs (log.go), which returns once the entry is synced in
+// the node's journal. A follower acknowledges the entry only after that. A leader replicates the
+// entry while it is being written, but commits it only after it is synced (../raftguard/EARLY.md).
 //
-// README.md beside this file lists the files of a data directory, and says what a crash leaves in
-// each.
+// README.md lists the files of a data directory, and describes the state in which a crash can leave
+// each of them.
 //
-// Open checks all of them before it writes anything (boltfile.go, logcheck.go, snapshotcheck.go).
-// It refuses a damaged directory, and leaves it as it is.
+// Open checks all these files before it writes anything (boltfile.go, logcheck.go,
+// snapshotcheck.go). It refuses a damaged directory and leaves it unchanged.
 package raftstore

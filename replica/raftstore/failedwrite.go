@@ -10,12 +10,13 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// After a commit has failed, its meta page may be in the page cache but not on the disk. bbolt
-// takes its list of free pages from that state. The kernel may drop the page at any time (Rebello
-// et al., Can Applications Recover from fsync Failures?, USENIX ATC 2020). Then bbolt would
-// overwrite pages that are in use.
+// After a bbolt commit has failed, its meta page may be in the page cache but not on the disk.
+// bbolt derives its list of free pages from the cached state. The kernel may drop the cached page
+// at any time (Rebello et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020),
+// after which bbolt would overwrite pages that are still in use. The functions in this file prevent
+// that by rewriting the meta page and reopening the file after a failure.
 
-// write runs a call of bbolt that changes the file. The caller holds writing.
+// write runs a call into bbolt that changes the file. The caller holds f.writing.
 func (f *raftFile) write(call func() error) error {
 	if err := f.reopenAfterFailure(); err != nil {
 		return err
@@ -25,14 +26,16 @@ func (f *raftFile) write(call func() error) error {
 	return err
 }
 
-// settle makes it final whether a write that has failed is in the file.
+// settle resolves an earlier failed write: afterwards that write is either durably in the file, or
+// will never appear in it.
 func (f *raftFile) settle() error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	return f.reopenAfterFailure()
 }
 
-// reopenAfterFailure makes the disk, the page cache and bbolt agree. The caller holds writing.
+// reopenAfterFailure brings the disk, the page cache and bbolt back into agreement if the last
+// write has failed. The caller holds f.writing.
 func (f *raftFile) reopenAfterFailure() error {
 	if !f.hasFailed {
 		return nil
@@ -52,13 +55,14 @@ func (f *raftFile) reopen() error {
 	if _, err := f.store.FirstIndex(); err != nil { // closed meanwhile
 		return err
 	}
-	_ = f.store.Close() // it has nothing to write; if the file stays locked, the next step fails
+	_ = f.store.Close() // Close has nothing to write; if it leaves the file locked, openBolt fails
 	store, err := openBolt(f.path)
 	if err == nil {
 		f.store, f.hasFailed = store, false
 		return nil
 	}
-	// Opening writes, too. Reads go on until the next attempt.
+	// Opening the file for writing needs a disk write, which has failed. Open it read-only, so that
+	// reads work until the next attempt.
 	store, readErr := openBoltToRead(f.path)
 	if readErr != nil {
 		err = fmt.Errorf("%s cannot be read (%v): %s", f.path, readErr, RestartAdvice)
@@ -73,8 +77,9 @@ func openBoltToRead(path string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true}})
 }
 
-// rewriteMeta makes the newest meta page durable. A sync alone does not: after an error the kernel
-// marks the page as written. bbolt has synced all pages that it refers to.
+// rewriteMeta makes the newest meta page durable by writing it again. A sync alone is not enough,
+// because after a write error the kernel marks the page as clean. bbolt has already synced all
+// pages that the meta page refers to.
 func rewriteMeta(path string) (err error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

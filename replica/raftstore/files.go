@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 )
 
-// MakeDirectory makes the directory, and those above it that do not exist, durably: a new name
-// survives a power cut only if the directory that it is in was synced.
+// MakeDirectory durably creates a directory and any missing parents. It syncs the parent of each
+// new directory, because a new name survives a power loss only if the directory that contains it
+// was synced.
 func MakeDirectory(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -26,8 +27,8 @@ func MakeDirectory(path string) error {
 		return err
 	}
 	for at := path; ; at = filepath.Dir(at) {
-		// Also if the directory was there: an earlier start may have crashed before this sync. A
-		// parent without read permission was made by somebody else.
+		// Sync even if the directory already existed, because an earlier start may have crashed
+		// before this sync. Ignore a parent that we may not read, since we cannot have created it.
 		if err := syncDirectory(filepath.Dir(at)); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
@@ -37,8 +38,9 @@ func MakeDirectory(path string) error {
 	}
 }
 
-// ReplaceFile is atomic and durable: after a crash the file has the old content or the new. Unlike
-// internal/atomicfile it has one name for the temporary file, so that crashes never leave many.
+// ReplaceFile replaces a file atomically and durably: after a crash, the file has either the old or
+// the new content. Unlike internal/atomicfile, it always uses the same name for the temporary file,
+// so that repeated crashes do not accumulate temporary files.
 func ReplaceFile(path string, content []byte) error { return replaceFile(path, writerOf(content)) }
 
 func writerOf(content []byte) func(io.Writer) error {

@@ -8,18 +8,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// FirstState is the state that a shard begins with when another shard has split. It stands for a
-// snapshot that is not on this disk: the other shard keeps what is in it until every replica has a
-// snapshot of its own.
+// FirstState is the initial state of a shard that was created by a split. Raft sees it as a
+// snapshot, but it is not stored in this directory. Instead, the parent shard keeps the data until
+// every replica of the new shard has a snapshot of its own.
 type FirstState struct {
-	Index, Term   uint64 // of the last entry in it: the log begins behind it
+	Index, Term   uint64 // of the last entry that the state includes; the log starts after that entry
 	Configuration raft.Configuration
-	// Open gives the state as it would be in a snapshot, and its size in bytes. It is called when a
-	// follower needs it.
+	// Open returns the state in the snapshot format, and its size in bytes. It is called when a
+	// follower needs the state.
 	Open func() (state io.ReadCloser, size int64, err error)
 }
 
-// firstStateID is what raft knows the first state by, among snapshots.
+// firstStateID is the snapshot id under which raft sees the FirstState.
 const firstStateID = "first-state"
 
 func (f *FirstState) meta(size int64) *raft.SnapshotMeta {
@@ -29,8 +29,9 @@ func (f *FirstState) meta(size int64) *raft.SnapshotMeta {
 	}
 }
 
-// HasSnapshot reports whether a replica's data directory has a finished snapshot, damaged or not.
-// It makes the snapshot's name durable, and changes nothing.
+// HasSnapshot reports whether a replica's data directory contains a finished snapshot, even a
+// damaged one. It syncs the snapshot directory, so that the snapshot's name is durable, but
+// modifies no file.
 func HasSnapshot(directory string) (bool, error) {
 	list, err := listSnapshots(filepath.Join(directory, snapshotDirectory))
 	if len(list) > 0 && err == nil {

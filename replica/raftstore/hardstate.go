@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Keys that hashicorp/raft uses for its term and its vote, and the one record that we keep instead.
+// The first three keys are those under which hashicorp/raft stores its term and vote. Votes stores
+// all three values in a single record under keyHardState instead.
 var (
 	keyTerm          = []byte("CurrentTerm")
 	keyVoteTerm      = []byte("LastVoteTerm")
@@ -19,11 +20,12 @@ var (
 )
 
 var (
-	errKeyNotFound = errors.New("not found") // the text that raft compares with
+	errKeyNotFound = errors.New("not found") // raft recognizes this error by its text
 	errHardState   = errors.New("the stored term and vote fail their checksum")
 )
 
-// hardState is what a node must know after a restart: its term, and its last vote with its term.
+// hardState is what a replica must remember across a restart: its current term, and its last vote
+// together with the term of that vote.
 type hardState struct {
 	term, voteTerm uint64
 	candidate      []byte // nil: the node never voted
@@ -67,8 +69,8 @@ func readHardState(store raft.StableStore) (hardState, error) {
 	return decodeHardState(record)
 }
 
-// ignoreNotFound returns nil if err says that a key does not exist. raft and its stores know that
-// error by its text only.
+// ignoreNotFound returns nil if err says that a key does not exist, and err otherwise. Raft and its
+// stores identify that error only by its text.
 func ignoreNotFound(err error) error {
 	if err != nil && err.Error() == errKeyNotFound.Error() {
 		return nil
@@ -76,8 +78,9 @@ func ignoreNotFound(err error) error {
 	return err
 }
 
-// check compares the state with the term of the last entry in log or snapshot. A node stores a term
-// before any entry or vote of it, so a later one means that the record was lost or is damaged.
+// check compares the state with lastTerm, the term of the last entry in the log or snapshot. A
+// replica always stores a term before any entry or vote of that term. So an entry or vote with a
+// higher term than the stored one means that the record was lost or damaged.
 func (h hardState) check(lastTerm uint64) error {
 	switch {
 	case h.term < lastTerm:

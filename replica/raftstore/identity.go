@@ -8,11 +8,12 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// IdentityFile is the first file in a new directory. Later it only gains fields.
+// IdentityFile is the first file that is created in a new directory. Later updates only add
+// information to it.
 const IdentityFile = "identity.json"
 
-// Identity says which node a data directory belongs to. A node whose flags disagree does not start:
-// its log is that of another shard or node.
+// Identity says which replica a data directory belongs to. A node refuses to start if its
+// configuration disagrees, because it would be using the log of another shard or node.
 type Identity struct {
 	Version      int        `json:"version"`
 	Cluster      string     `json:"cluster"`
@@ -20,18 +21,21 @@ type Identity struct {
 	Node         string     `json:"node"`
 	ShardCount   uint32     `json:"shard_count"`
 	SlotFunction string     `json:"slot_function"`
-	// random, made with the directory: a wiped disk gets another one (guard G11, wiped disk)
+	// Disk is a random id that is fixed when the directory is created. A node with a wiped disk
+	// gets a new id (guard G11, wiped disk).
 	Disk string `json:"disk"`
-	// disk ids of the shard's other members, by their ids in Raft
+	// Peers holds the disk ids of the shard's other members, by replica id.
 	Peers map[string]string `json:"peers"`
-	// Raft has been started here once: log, term and vote must be there
+	// Formed is set before Raft first starts in this directory. From then on, the log, term and
+	// vote must exist.
 	Formed bool `json:"formed"`
-	// The id of the node's journal, and the random id of this log in it; 0 until the first Open.
+	// Journal is the id of the node's journal, and Stream is the random id of this replica's log
+	// within the journal. Both are 0 until the first Open.
 	Journal uint64 `json:"journal,omitempty,string"`
 	Stream  uint64 `json:"stream,omitempty,string"`
 }
 
-// identityVersion is the version of the whole directory.
+// identityVersion is the format version of the whole directory, not just of the identity file.
 const identityVersion = 3
 
 func readIdentity(directory string) (Identity, error) {
@@ -55,7 +59,8 @@ func decodeIdentity(raw []byte) (id Identity, ok bool) {
 	return id, true
 }
 
-// checkFlags returns an error if the directory is not the one that the node wants there.
+// checkFlags returns an error if the directory's identity differs from the one that the node is
+// configured with.
 func (have Identity) checkFlags(path string, want Identity) error {
 	for _, f := range []struct{ what, have, want string }{
 		{"cluster", have.Cluster, want.Cluster},

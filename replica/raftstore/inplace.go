@@ -9,8 +9,9 @@ import (
 	"syscall"
 )
 
-// CheckInPlace returns an error if path is gone, or is another file than the one that was opened.
-// opened may be nil. Other errors of the disk do not count: they may pass, and writes notice them.
+// CheckInPlace returns an error if path no longer exists, or no longer names the file that opened
+// describes. If opened is nil, it checks only that path exists. Other disk errors are ignored,
+// because they may be temporary and writes will notice them anyway.
 func CheckInPlace(path string, opened fs.FileInfo) error {
 	now, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && opened != nil && !os.SameFile(now, opened) {
@@ -23,9 +24,10 @@ func errNotInPlace(path string) error {
 	return fmt.Errorf("%s was truncated, deleted, replaced or unmounted while the node ran: put the original back (never an older copy), or %s", path, DamageAdvice)
 }
 
-// CheckInPlace returns an error if the next start would not find what the store has written. Writes
-// to an open file succeed even after it was deleted. It may hang with the disk, but holds no lock
-// meanwhile.
+// CheckInPlace returns an error if the store's files were deleted or replaced, so that the next
+// start would not find what the store has written. Writes do not reveal this, because they succeed
+// on an open file even after it was deleted. The call may block on a hanging disk, but holds no
+// lock while it does.
 func (s *Store) CheckInPlace() error {
 	err := s.file.checkInPlace()
 	if err == nil {
@@ -52,15 +54,15 @@ func (f *raftFile) checkInPlace() error {
 	if opened == nil {
 		return nil
 	}
-	if err := CheckInPlace(f.path, *opened); f.opened.Load() == opened { // else shrink came between
+	if err := CheckInPlace(f.path, *opened); f.opened.Load() == opened { // ignore the result if shrink has replaced the file during the check
 		return err
 	}
 	return nil
 }
 
-// noteOpened remembers which file has the name now.
+// noteOpened records which file is currently at f.path, for checkInPlace.
 func (f *raftFile) noteOpened() {
-	info, _ := os.Stat(f.path) // without it, only a missing file is noticed
+	info, _ := os.Stat(f.path) // if Stat fails, checkInPlace detects a missing file, but not a replaced one
 	f.opened.Store(&info)
 }
 

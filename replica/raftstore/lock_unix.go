@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	lockTimeout = time.Second // another process may be about to end
+	lockTimeout = time.Second // how long to wait for the lock, since its holder may be about to exit
 	lockPause   = 10 * time.Millisecond
 )
 
@@ -34,5 +34,5 @@ func LockDirectory(path string) (unlock func() error, err error) {
 			return nil, fmt.Errorf("data directory %s is in use by another process: stop that one, or give this node another --data", path)
 		}
 	}
-	return func() error { return nil }, nil // some network file systems have no locks
+	return func() error { return nil }, nil // continue without a lock, because some network file systems do not support locks
 }

@@ -7,13 +7,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// EntryOverhead is what an entry takes in memory or file besides its data, in bytes.
+// EntryOverhead is roughly how many bytes an entry takes in memory or in the file, in addition to
+// its data.
 const EntryOverhead = 128
 
-// logCache keeps the newest stored entries, without gaps, within a limit in bytes. raft.LogCache
-// has a limit in entries, which may have a hundred bytes or a megabyte.
+// logCache keeps the newest stored entries, without gaps, up to a limit in bytes. We do not use
+// raft.LogCache because it limits the number of entries, and an entry can have a hundred bytes or a
+// megabyte.
 type logCache struct {
-	limit func() uint64 // is asked at each write
+	limit func() uint64 // returns the limit in bytes; called on each write, because the limit can change
 
 	mu struct {
 		sync.RWMutex
@@ -25,7 +27,8 @@ type logCache struct {
 
 func newLogCache(limit func() uint64) *logCache { return &logCache{limit: limit} }
 
-// add adds entries that are durable. Entries that do not follow the cached ones replace them.
+// add caches entries that are durable. If they do not directly follow the cached entries, the cache
+// is cleared first.
 func (c *logCache) add(logs []*raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,7 +36,8 @@ func (c *logCache) add(logs []*raft.Log) {
 		if n := len(c.mu.entries); n > c.mu.head && c.mu.entries[n-1].Index+1 != l.Index {
 			c.reset()
 		}
-		// On a leader l is a field of raft's future, which also has the results of all writes.
+		// Copy the entry. On a leader, l points into raft's future, so keeping l would also keep
+		// the results of all its writes in memory.
 		own := *l
 		c.mu.entries = append(c.mu.entries, &own)
 		c.bytes.Add(cost(l))
@@ -71,5 +75,6 @@ func (c *logCache) reset() { c.mu.entries, c.mu.head = nil, 0; c.bytes.Store(0) 
 
 func (c *logCache) size() uint64 { return c.bytes.Load() }
 
-// cost counts capacity: a leader encodes an entry into a buffer that may be twice as large.
+// cost returns the memory that an entry takes. It counts capacity rather than length, because a
+// leader encodes an entry into a buffer that may be twice as large as needed.
 func cost(l *raft.Log) uint64 { return uint64(cap(l.Data)+cap(l.Extensions)) + EntryOverhead }

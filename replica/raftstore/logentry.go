@@ -55,15 +55,16 @@ func checksum(l *raft.Log) uint32 {
 	return crc32.Update(sum, castagnoli, l.Extensions)
 }
 
-// WithCommitIndex returns a new log entry that also names an index which its leader knows to be
-// committed. Raft does not store its commit index. With this one, 'kvorum recover' can tell from a
-// single replica which entries are certain.
+// WithCommitIndex returns a new log entry with the given data, which also records an index that the
+// leader knows to be committed. Raft does not store its commit index on disk. The recorded index
+// lets 'kvorum recover' tell from a single replica which entries are certainly committed.
 func WithCommitIndex(data []byte, index uint64) raft.Log {
 	return raft.Log{Data: data, Extensions: binary.AppendUvarint(nil, index)}
 }
 
-// CommitIndexOf returns the index of WithCommitIndex; 0 if the entry has none. In each log that has
-// the entry, all entries up to that index are committed (Raft's Log Matching Property).
+// CommitIndexOf returns the index that WithCommitIndex recorded in the entry, or 0 if there is
+// none. In every log that contains the entry, all entries up to that index are committed (Raft's
+// Log Matching Property).
 func CommitIndexOf(entry *raft.Log) uint64 {
 	index, _ := binary.Uvarint(entry.Extensions)
 	return index

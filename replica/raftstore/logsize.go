@@ -7,16 +7,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// LogSize counts the bytes of log entries, because raft counts entries only, and an entry has from
-// a hundred bytes to more than a megabyte. Sums between two indexes are exact to about one step.
+// LogSize tracks the size of the log in bytes. Raft counts only entries, and an entry can have
+// anything from a hundred bytes to more than a megabyte. LogSize records a running total, called a
+// mark, about once per step bytes, so the size of a range of entries is accurate to about one step.
 type LogSize struct {
-	step uint64 // bytes between two marks; grows when there are many
+	step uint64 // the distance between two marks in bytes; doubles when there are too many marks
 
 	mu struct {
 		sync.Mutex
-		marks []logMark // by index
+		marks []logMark // sorted by index
 		total uint64    // bytes of all entries that were ever counted
-		last  uint64    // index of the newest
+		last  uint64    // the index of the newest counted entry
 	}
 }
 
@@ -25,8 +26,8 @@ type logMark struct{ index, before uint64 }
 
 const mostLogMarks = 1024
 
-// add counts entries that were stored, beginning with index first. They replace what was counted
-// from that index on.
+// add counts newly stored entries, starting at index first. They replace any entries that were
+// counted at that index or later.
 func (s *LogSize) add(first uint64, entries int, bytes uint64) {
 	if entries == 0 {
 		return
@@ -58,7 +59,8 @@ func (s *LogSize) thin() {
 	s.mu.marks = s.mu.marks[:n]
 }
 
-// place is the position of the first mark at or after the index. The caller holds mu.
+// place returns the position in marks of the first mark whose index is at least index. The caller
+// holds mu.
 func (s *LogSize) place(index uint64) int {
 	return sort.Search(len(s.mu.marks), func(i int) bool { return s.mu.marks[i].index >= index })
 }
@@ -101,9 +103,9 @@ func (s *LogSize) Written() uint64 {
 	return s.mu.total
 }
 
-// Newest returns how many entries at the end of the log have at most so many bytes together, at
-// least 1. It forgets the marks of older entries that the snapshot up to the given index covers:
-// they are about to be deleted.
+// Newest returns how many entries at the end of the log fit into the given number of bytes; the
+// result is at least 1. It also drops the marks of older entries that are covered by the snapshot
+// ending at index snapshot, because those entries are about to be deleted.
 func (s *LogSize) Newest(bytes, snapshot uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,10 +10,10 @@ import (
 // notForOthers are the permissions of the group and of all other users.
 const notForOthers = 0o077
 
-// MakePrivate removes all permissions of the group and of other users from the directory and
-// everything in it. A directory that was made by mkdir or a container engine
-// has some. Symbolic links are not followed, so nothing outside the directory changes. It goes
-// on after an error; the returned error names all files that others may still use.
+// MakePrivate removes all group and other permissions from a directory and everything in it. A
+// directory that was created by mkdir or by a container engine usually has such permissions.
+// Symbolic links are not followed, so nothing outside the directory changes. MakePrivate continues
+// after an error, and the returned error names all files that other users can still access.
 func MakePrivate(directory string) error {
 	root, err := os.OpenRoot(directory)
 	if err != nil {
@@ -22,8 +22,8 @@ func MakePrivate(directory string) error {
 	var errs []error
 	err = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
-			// Deleted meanwhile, or a directory of another user, such as lost+found, which has no
-			// files of kvorum.
+			// Skip a file that was just deleted, and a directory of another user, such as
+			// lost+found, which contains no kvorum files.
 			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 				return nil
 			}
@@ -45,8 +45,8 @@ func closeToOthers(root *os.Root, name string, entry fs.DirEntry) error {
 	if err != nil || info.Mode()&notForOthers == 0 {
 		return err
 	}
-	// On the open file: changing the mode by name would follow links, or need a system call that
-	// older container engines forbid.
+	// Change the mode through the open file. Changing it by name would either follow symbolic
+	// links, or need a system call that older container engines forbid.
 	f, err := root.Open(name)
 	if err == nil {
 		err = errors.Join(f.Chmod(info.Mode()&^notForOthers), f.Close())

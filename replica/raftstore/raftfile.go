@@ -14,35 +14,38 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// raftFile is the file of log, term and vote: raft-boltdb's store, on a file that shrink can
-// replace by a smaller copy while raft uses it. A bbolt file never gets smaller by itself.
+// raftFile is raft.db, the file that holds the log, term and vote. It wraps raft-boltdb's store so
+// that shrink can replace the file with a smaller copy while raft is using it. That is necessary
+// because a bbolt file never shrinks.
 //
-// When a method that writes returns nil, the change is on disk. When it returns an error, the
-// change may be in the file or not, but never a part of it.
+// If a writing method returns nil, the change is on disk. If it returns an error, the change is
+// either completely in the file or not at all.
 //
-// Everything that was written is in the file with the name raft.db at any moment, also after a
-// power cut: the copy gets the name when it is complete, and nothing more is written until the new
-// name is durable.
+// At every moment, even after a power loss, the file named raft.db contains everything that was
+// written. The copy is renamed only when it is complete, and no further write happens until the
+// rename is durable.
 type raftFile struct {
 	path string
-	busy chan struct{} // has a token while the file is being copied, and once it is closed
+	busy chan struct{} // holds a value while the file is being copied, and forever after Close
 
-	writing sync.Mutex // held by every write, and by the end of a copy
-	// guarded by writing: the lowest index that was stored or truncated since the copy was begun
+	writing sync.Mutex // held by every write, and during the final step of a copy
+	// changed is the lowest index that was stored or truncated since the copy began. It is guarded
+	// by writing.
 	changed uint64
-	// guarded by writing: see reopenAfterFailure
+	// hasFailed is true if the last write has failed: see reopenAfterFailure. It is guarded by
+	// writing.
 	hasFailed bool
 
-	reading sync.RWMutex // held by reads; locked, together with writing, while store changes
+	reading sync.RWMutex // read-locked by reads; replacing store requires both this lock and writing
 	store   *raftboltdb.BoltStore
 
 	damaged atomic.Pointer[error]       // see guarded
-	opened  atomic.Pointer[fs.FileInfo] // of the file of store; nil while shrink replaces it
+	opened  atomic.Pointer[fs.FileInfo] // identifies the file that store has open; nil while shrink replaces the file
 }
 
 func openRaftFile(path string) (*raftFile, error) {
 	if err := os.Remove(path + copySuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		// left by a crash while copying
+		// A crash during shrink has left a copy behind, and it cannot be removed.
 		return nil, err
 	}
 	store, err := openBolt(path)
@@ -58,8 +61,8 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{
 		Path: path,
 		BoltOptions: &bolt.Options{
-			Timeout: time.Second, // another process holds the file's lock
-			// otherwise every commit writes the whole free list
+			Timeout: time.Second, // how long to wait if another process holds the file's lock
+			// Without this option, every commit would write the whole free list.
 			NoFreelistSync: true,
 			FreelistType:   bolt.FreelistMapType, // the other type is slow with many free pages
 		},
@@ -70,18 +73,18 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return store, nil
 }
 
-// Close closes the store after a copy that is being made has ended. A damaged file stays open.
+// Close waits for any copy in progress, and closes the store. A damaged file is left open.
 func (f *raftFile) Close() error {
 	f.busy <- struct{}{}
 	if f.damage() != nil {
-		return nil // bbolt could wait for ever for a lock
+		return nil // after a panic, bbolt's Close could wait forever for one of its own locks
 	}
 	f.reading.RLock()
 	defer f.reading.RUnlock()
 	return f.store.Close()
 }
 
-// read runs ask on the present store.
+// read calls ask with the current store.
 func read[T any](f *raftFile, ask func(*raftboltdb.BoltStore) (T, error)) (answer T, err error) {
 	f.reading.RLock()
 	defer f.reading.RUnlock()
@@ -126,7 +129,7 @@ func (f *raftFile) DeleteRange(low, high uint64) error {
 	if err != nil {
 		return err
 	}
-	if low > first { // the log's beginning is cut from a copy at its end
+	if low > first { // a deletion at the beginning need not be recorded, because complete trims the copy's beginning anyway
 		f.changed = min(f.changed, low)
 	}
 	return f.write(func() error { return f.store.DeleteRange(low, high) })
@@ -156,7 +159,8 @@ func (f *raftFile) GetUint64(key []byte) (uint64, error) {
 	return read(f, func(s *raftboltdb.BoltStore) (uint64, error) { return s.GetUint64(key) })
 }
 
-// Sync makes durable what is in the file, also by writes that returned an error.
+// Sync makes the content of the file durable, including the effects of writes that returned an
+// error.
 func (f *raftFile) Sync() error {
 	f.writing.Lock()
 	defer f.writing.Unlock()

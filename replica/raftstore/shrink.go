@@ -14,15 +14,17 @@ import (
 
 const (
 	copySuffix = ".copy"
-	copyBytes  = 4 << 20 // of entries that are copied in one transaction
-	copyRounds = 3       // how often a copy follows the log before writes have to wait for its end
+	copyBytes  = 4 << 20 // the size of the entries that are copied in one transaction
+	copyRounds = 3       // how many passes copy new entries before the final pass, which blocks writes
 )
 
-// shrink replaces the file by a copy without its free pages. Reads go on. Writes wait only for the
-// last part: what was written while the rest was copied, and the syncs. It gives up when ctx ends.
-// retry repeats the last step until it succeeds or the node closes. After an error the file is as
-// it was, with one exception: if the node closes during the last step, nothing can be written any
-// more.
+// shrink replaces the file with a copy that has no free pages. Reads continue meanwhile. Writes are
+// blocked only during the final step, which copies the most recent entries and syncs. shrink gives
+// up when ctx ends.
+//
+// retry must repeat the sync of the directory after the rename until that sync succeeds or the node
+// closes. After an error the file is unchanged, with one exception: if the node closes during that
+// sync, all further writes fail.
 func (f *raftFile) shrink(ctx context.Context, retry func(step func() error) error) error {
 	select {
 	case f.busy <- struct{}{}:
@@ -43,12 +45,13 @@ func (f *raftFile) shrink(ctx context.Context, retry func(step func() error) err
 	if old == nil { // the file was not replaced
 		return errors.Join(err, to.Close(), ignoreNotExist(os.Remove(temporary)))
 	}
-	// This frees the space of the old file, which takes time. No write waits for it.
+	// Closing frees the space of the old file, which takes time. Writes are no longer blocked at
+	// this point.
 	return errors.Join(err, old.Close())
 }
 
-// copyWhileWriting copies the log and most of what is written meanwhile. The copy then has all
-// entries below next.
+// copyWhileWriting copies the log, including most of the entries that are written during the copy,
+// without blocking writes. Afterwards the copy has all entries below next.
 func (f *raftFile) copyWhileWriting(ctx context.Context, to raft.LogStore) (next uint64, err error) {
 	f.writing.Lock()
 	f.changed = math.MaxUint64
@@ -75,8 +78,8 @@ func (f *raftFile) finish(ctx context.Context, to *raftboltdb.BoltStore, next ui
 		return nil, err
 	}
 	if err = retry(func() error { return syncDirectory(filepath.Dir(f.path)) }); err != nil {
-		// after a power cut the old file may have the name again, so nothing may be written to the
-		// new one
+		// The rename is not durable, so a power loss could bring the old file back. Close the new
+		// file, so that nothing can be written to it and then be lost.
 		err = errors.Join(err, to.Close())
 	}
 	f.reading.Lock()
@@ -85,8 +88,8 @@ func (f *raftFile) finish(ctx context.Context, to *raftboltdb.BoltStore, next ui
 	return old, err
 }
 
-// copyEntries copies the present log entries from an index on, and returns the index after the
-// last.
+// copyEntries copies the entries that are currently in the log, starting at index from. It returns
+// the index after the last entry that it copied.
 func (f *raftFile) copyEntries(ctx context.Context, to raft.LogStore, from uint64) (next uint64, err error) {
 	first, err := f.FirstIndex()
 	if err != nil {
@@ -103,7 +106,7 @@ func (f *raftFile) copyEntries(ctx context.Context, to raft.LogStore, from uint6
 			entry := new(raft.Log)
 			err := f.GetLog(next, entry)
 			if err == raft.ErrLogNotFound {
-				// deleted just now, or missing before an installed snapshot
+				// The entry was just deleted, or lies in the gap before an installed snapshot.
 				continue
 			}
 			if err != nil {
@@ -122,8 +125,8 @@ func (f *raftFile) copyEntries(ctx context.Context, to raft.LogStore, from uint6
 	return next, nil
 }
 
-// complete makes the copy equal to the file. So far it has the entries below next, as they were at
-// some moment. The caller holds writing.
+// complete makes the copy equal to the file. So far the copy has the entries below next, some of
+// which may have been replaced or deleted since they were copied. The caller holds f.writing.
 func (f *raftFile) complete(ctx context.Context, to *raftboltdb.BoltStore, next uint64) error {
 	if f.changed < next {
 		if err := to.DeleteRange(f.changed, math.MaxUint64); err != nil {
@@ -146,7 +149,7 @@ func (f *raftFile) complete(ctx context.Context, to *raftboltdb.BoltStore, next 
 	if err != nil {
 		return err
 	}
-	record, err := f.Get(keyHardState) // nothing else is kept there, see openVotes
+	record, err := f.Get(keyHardState) // this is the only key in the stable store: see Votes
 	if err == nil {
 		err = to.Set(keyHardState, record)
 	}

@@ -24,9 +24,9 @@ type storedSnapshot struct {
 	CRC []byte // CRC-64 (ECMA) of the whole state.bin
 }
 
-// newestSnapshot checks the newest snapshot in directory and returns its last index and that
-// entry's term, or 0 if there is none. It picks the same snapshot as raft's own store. That store
-// can't be used here: it writes to the directory when it is opened.
+// newestSnapshot checks the newest snapshot in directory, and returns the index and term of its
+// last entry, or zeros if there is no snapshot. It picks the same snapshot as raft's own store
+// would. That store cannot be used here, because opening it writes to the directory.
 func newestSnapshot(directory string) (index, term uint64, err error) {
 	list, err := listSnapshots(directory)
 	if err != nil || len(list) == 0 {
@@ -67,9 +67,10 @@ func OpenNewestState(directory string) (*os.File, error) {
 	return os.Open(filepath.Join(directory, slices.MaxFunc(list, compareSnapshots).ID, "state.bin"))
 }
 
-// listSnapshots returns the finished snapshots. It leaves out those whose meta.json can not be
-// decoded, as raft does; if one of them was the newest, the log does not reach back to the one
-// before. A meta.json that decodes to something wrong is an error.
+// listSnapshots returns the finished snapshots. Like raft, it skips a snapshot whose meta.json
+// cannot be decoded. If that was the newest snapshot, checkLog detects the loss when it finds a gap
+// between the previous snapshot and the log. A meta.json that can be decoded but has wrong content
+// is an error.
 func listSnapshots(directory string) ([]storedSnapshot, error) {
 	entries, err := os.ReadDir(directory)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,10 +104,13 @@ func listSnapshots(directory string) ([]storedSnapshot, error) {
 	return list, nil
 }
 
-// contradicts finds damage in a meta.json that can still be decoded, also without a checksum beside
-// it. raft would believe it: with one wrong bit in the name "Term" the snapshot has term 0, so the
-// whole log seems to contradict it and is dropped, with acknowledged entries. The directory is
-// named term-index-milliseconds by raft.
+// contradicts detects damage in a meta.json that can still be decoded, even if its checksum file is
+// missing. It rejects unknown fields, and compares the content with the directory's name, which
+// raft builds as term-index-milliseconds.
+//
+// Raft would trust such a file. For example, one wrong bit in the field name "Term" gives the
+// snapshot the term 0. The whole log would then seem to conflict with the snapshot and would be
+// deleted, including acknowledged entries.
 func (s *storedSnapshot) contradicts(directory string, raw []byte) error {
 	strict := json.NewDecoder(bytes.NewReader(raw))
 	strict.DisallowUnknownFields()
@@ -116,7 +120,7 @@ func (s *storedSnapshot) contradicts(directory string, raw []byte) error {
 	return misnamed(directory, &s.SnapshotMeta)
 }
 
-// misnamed compares a description with the name of its directory.
+// misnamed returns an error if a snapshot's metadata does not match the name of its directory.
 func misnamed(directory string, m *raft.SnapshotMeta) error {
 	if m.ID != directory || !strings.HasPrefix(directory, fmt.Sprintf("%d-%d-", m.Term, m.Index)) {
 		return fmt.Errorf("it says snapshot %s, term %d, index %d", m.ID, m.Term, m.Index)
@@ -124,12 +128,12 @@ func misnamed(directory string, m *raft.SnapshotMeta) error {
 	return nil
 }
 
-// metaSumFile is the checksum of meta.json, which has none of its own.
+// metaSumFile holds the checksum of meta.json, which contains no checksum of its own fields.
 const metaSumFile = "meta.sum"
 
-// metaSum is the SHA-256, in hexadecimal, of the fields of a description that are known when a
-// snapshot is begun. Size and checksum of the state are not; they are compared with the state
-// itself.
+// metaSum returns the hexadecimal SHA-256 of the metadata fields that are known when a snapshot is
+// created. The size and checksum of the state are not known yet at that time; they are verified
+// against the state file instead.
 func metaSum(m *raft.SnapshotMeta) []byte {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%d %q %d %d %d\n", m.Version, m.ID, m.Index, m.Term, m.ConfigurationIndex)
@@ -139,8 +143,8 @@ func metaSum(m *raft.SnapshotMeta) []byte {
 	return fmt.Appendf(nil, "%x\n", sum.Sum(nil))
 }
 
-// checkMetaSum compares a description with its checksum. A snapshot that is being removed may
-// have none any more.
+// checkMetaSum compares a snapshot's metadata with its stored checksum. A missing checksum file is
+// not an error, because the snapshot may be in the middle of being removed.
 func checkMetaSum(directory string, m *raft.SnapshotMeta) error {
 	stored, err := os.ReadFile(filepath.Join(directory, metaSumFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -155,8 +159,8 @@ func checkMetaSum(directory string, m *raft.SnapshotMeta) error {
 	return nil
 }
 
-// checkSize compares the size in a description with that of the state: a leader tells it to the
-// follower that gets the snapshot.
+// checkSize compares the size in a snapshot's metadata with the size of its state file. The two
+// must agree, because a leader announces that size to the follower to which it sends the snapshot.
 func checkSize(directory string, m *raft.SnapshotMeta) error {
 	state, err := os.Stat(filepath.Join(directory, "state.bin"))
 	if err != nil {

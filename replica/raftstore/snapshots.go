@@ -17,26 +17,28 @@ import (
 	"github.com/kvorum/kvorum/replica/internal/highwater"
 )
 
-// Snapshots is raft's own snapshot store with guard G13: raft syncs a snapshot's files and the
-// directory above, but not the snapshot's own directory. After a power cut the state file could be
-// missing, when the log entries that it replaces are already deleted. Found by the simulator:
-// sim/testdata/regressions/snapshot-without-state.json.
+// Snapshots wraps raft's snapshot store, and adds guard G13 (unsynced snapshot). Raft syncs a
+// snapshot's files and the parent directory, but not the snapshot's own directory. After a power
+// loss the state file could therefore be missing, although the log entries that it replaces are
+// already deleted. sim/testdata/regressions/snapshot-without-state.json reproduces this.
 type Snapshots struct {
 	*raft.FileSnapshotStore
 	directory string
-	// listed while there is no snapshot; nil: none, or it was dropped for the sake of its memory
+	// first is listed as a snapshot until there is a real one. It is nil if the replica has no
+	// FirstState, and is set to nil once a snapshot exists, to free its memory.
 	first atomic.Pointer[FirstState]
-	// the highest last index of a snapshot that was begun since the start
+	// newest is the highest last index of any snapshot that was begun since the store was opened.
 	newest highwater.Mark
-	// the highest last index of a snapshot that was found at the start or finished since
+	// finished is the highest last index of any complete snapshot, whether it was found at startup
+	// or written since.
 	finished highwater.Mark
-	// Durable has reported true
+	// durable is set once Durable has returned true.
 	durable atomic.Bool
 }
 
-// Create implements raft.SnapshotStore. The inner Create makes both files of the snapshot, so
-// syncing the directory right after it makes their names durable. It also writes a checksum of the
-// description.
+// Create implements raft.SnapshotStore. Raft's Create creates both files of the snapshot, so
+// syncing the snapshot's directory right afterwards makes their names durable. Create also writes a
+// checksum of the metadata.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.checkOrder(index, term); err != nil {
 		return nil, err
@@ -54,8 +56,9 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	described := raft.SnapshotMeta{
 		Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}
-	// Raft makes a directory that everybody may read; it has no data yet. If this fails, the node
-	// has warned of it at its start.
+	// Raft creates the directory readable by everybody, so restrict it before it contains data. The
+	// error is ignored, because the node has already warned at startup if it cannot change
+	// permissions.
 	_ = MakePrivate(directory)
 	if err := writeSynced(filepath.Join(directory, metaSumFile), metaSum(&described)); err != nil {
 		return nil, errors.Join(fmt.Errorf("write the checksum of the snapshot's description: %w", err), sink.Cancel())
@@ -66,10 +69,10 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	return sink, nil
 }
 
-// removeBegun removes what is left when raft could not create a snapshot. The name of its directory
-// ends with a time, which only raft knows.
+// removeBegun removes the temporary directory that remains when raft fails to create a snapshot. It
+// has to search for the directory, because the name ends with a timestamp that only raft knows.
 func (s *Snapshots) removeBegun(index, term uint64) {
-	entries, _ := os.ReadDir(s.directory) // see removeUnfinished
+	entries, _ := os.ReadDir(s.directory) // after an error, the next start removes the directory
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", term, index)) && strings.HasSuffix(e.Name(), ".tmp") {
 			removeUnfinished(filepath.Join(s.directory, e.Name()))
@@ -77,9 +80,10 @@ func (s *Snapshots) removeBegun(index, term uint64) {
 	}
 }
 
-// checkOrder refuses a snapshot with more entries but an earlier term than the newest one, and the
-// reverse. Only a faulty member causes that. Raft orders snapshots by term, so the replica would
-// start with one that its log does not reach back to.
+// checkOrder refuses a snapshot that has a higher index but a lower term than the newest snapshot,
+// or the reverse. Only a faulty member can cause that. Raft orders snapshots by term, so after a
+// restart the replica would load the snapshot with the lower index, and the log entries after it
+// would be missing.
 func (s *Snapshots) checkOrder(index, term uint64) error {
 	newest, newestTerm, err := s.Newest()
 	if err == nil && (index > newest && term < newestTerm || index < newest && term > newestTerm) {
@@ -88,8 +92,9 @@ func (s *Snapshots) checkOrder(index, term uint64) error {
 	return nil // a damaged snapshot must not prevent a new one
 }
 
-// Open implements raft.SnapshotStore. It reads the description again, so it checks it again: a
-// snapshot that was damaged since the start is neither restored nor sent to a follower.
+// Open implements raft.SnapshotStore. Raft reads the metadata from the disk again, so Open checks
+// it again. A snapshot that was damaged since startup is thus neither restored nor sent to a
+// follower.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if first := s.first.Load(); id == firstStateID && first != nil {
 		state, size, err := first.Open()
@@ -106,8 +111,8 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, state, nil
 }
 
-// OpenForRestore is Open for a caller that verifies the state while it reads it. Open reads the
-// whole state once more before that, for raft's checksum.
+// OpenForRestore is a faster variant of Open, for a caller that verifies the state while it reads
+// it. Open would first read the whole state an extra time to verify raft's checksum.
 func (s *Snapshots) OpenForRestore(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	list, err := s.List()
 	if err != nil {
@@ -124,17 +129,18 @@ func (s *Snapshots) OpenForRestore(id string) (*raft.SnapshotMeta, io.ReadCloser
 	return list[i], state, nil
 }
 
-// List implements raft.SnapshotStore. One damaged snapshot makes it fail: the log does not reach
-// back to an older one.
+// List implements raft.SnapshotStore. It fails if any snapshot is damaged. Falling back to an older
+// snapshot is not possible, because the log entries after that snapshot are already deleted.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	first := s.first.Load() // before the list: another call may find the first snapshot in between
+	first := s.first.Load() // load this before listing, because a concurrent call may find a new snapshot and clear s.first
 	list, err := s.FileSnapshotStore.List()
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range list {
 		directory := filepath.Join(s.directory, m.ID)
-		// raft does not say which directory it read this from: it must be the one that the id names
+		// Raft does not say from which directory it read this metadata, so check that the directory
+		// named by the id exists.
 		_, err := os.Stat(directory)
 		if err := errors.Join(err, misnamed(m.ID, m), checkMetaSum(directory, m)); err != nil {
 			return nil, fmt.Errorf("snapshot %s is damaged: %w", m.ID, err)
@@ -143,19 +149,20 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if len(list) > 0 {
 		s.first.Store(nil)
 	} else if first != nil {
-		list = append(list, first.meta(0)) // raft reads the size from Open
+		list = append(list, first.meta(0)) // the size can be 0 here, because raft takes it from Open
 	}
 	return list, nil
 }
 
-// OnDisk reports whether there is a snapshot on this disk: a first state does not count.
+// OnDisk reports whether there is a snapshot on this disk. A FirstState does not count.
 func (s *Snapshots) OnDisk() bool {
 	list, err := s.FileSnapshotStore.List()
 	return err == nil && len(list) > 0
 }
 
-// Durable reports whether there is a snapshot that survives a power loss. OnDisk is true earlier:
-// raft renames a snapshot before it syncs the directory, and leaves it there if that fails.
+// Durable reports whether there is a snapshot that would survive a power loss. OnDisk can be true
+// before that, because raft renames a snapshot before it syncs the directory, and leaves the
+// snapshot there if the sync fails.
 func (s *Snapshots) Durable() bool {
 	if !s.durable.Load() && s.OnDisk() && syncDirectory(s.directory) == nil {
 		s.durable.Store(true)
@@ -163,8 +170,9 @@ func (s *Snapshots) Durable() bool {
 	return s.durable.Load()
 }
 
-// openSnapshots opens the snapshot store, and removes unfinished and half removed snapshots. It
-// writes to the directory, so all checks must be done.
+// openSnapshots opens the snapshot store, and removes snapshots that are unfinished or partly
+// removed. It writes to the directory, so it must be called only after all checks for damage have
+// passed.
 func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Logger) (*Snapshots, error) {
 	directory := filepath.Join(parent, snapshotDirectory)
 	entries, err := os.ReadDir(directory)
@@ -179,7 +187,7 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 		}
 	}
 	if err := os.Mkdir(directory, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		// otherwise raft makes one that everybody may read
+		// The directory is created here because raft would make it readable by everybody.
 		return nil, err
 	}
 	if len(entries) > 0 { // the last process may have ended before it could sync a snapshot's name
@@ -196,8 +204,9 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 	return snapshots, nil
 }
 
-// isHalfRemoved reports whether an old snapshot has lost its description. That happens if the node
-// ends while raft removes it. Raft would keep the rest for ever, and warn of it again and again.
+// isHalfRemoved reports whether an old snapshot has lost its meta.json. That happens if the node
+// stops while raft is removing the snapshot. Raft would keep the remaining files forever, and would
+// warn about them repeatedly.
 func isHalfRemoved(directory, name string) bool {
 	if _, err := os.Stat(filepath.Join(directory, name, "meta.json")); !errors.Is(err, fs.ErrNotExist) {
 		return false
@@ -210,9 +219,9 @@ func isHalfRemoved(directory, name string) bool {
 	return err == nil && index <= newest
 }
 
-// RemoveLarge removes old snapshots that are more than twice as large as the newest, and more than
-// spare bytes larger: they were taken before much data was deleted. raft removes all others by
-// number.
+// RemoveLarge removes old snapshots that are larger than twice the newest snapshot plus spare
+// bytes. Such snapshots were taken before a lot of data was deleted. Raft itself removes old
+// snapshots only when there are more than it is configured to retain.
 func (s *Snapshots) RemoveLarge(spare int64) error {
 	list, err := s.List()
 	if err != nil || len(list) < 2 {
@@ -226,7 +235,8 @@ func (s *Snapshots) RemoveLarge(spare int64) error {
 		directory := filepath.Join(s.directory, m.ID)
 		err := syncDirectory(s.directory) // the name of the newest snapshot may not be durable yet
 		if err == nil {
-			// a rename is atomic: a snapshot with half of its files would count as damaged
+			// Rename first, which is atomic. If a crash left the snapshot with only some of its
+			// files, it would count as damaged.
 			err = os.Rename(directory, directory+".tmp")
 		}
 		if err == nil {
@@ -249,8 +259,8 @@ func (s *Snapshots) Newest() (index, term uint64, err error) {
 	return list[0].Index, list[0].Term, nil
 }
 
-// NewestDurable is like Newest, but leaves out a snapshot that is renamed and not synced yet, and
-// the first state.
+// NewestDurable is like Newest, but ignores a snapshot that has been renamed and not yet synced,
+// and ignores the FirstState.
 func (s *Snapshots) NewestDurable() (index uint64, err error) {
 	if !s.Durable() {
 		return 0, nil
@@ -265,8 +275,8 @@ func (s *Snapshots) Covers(index uint64) bool {
 	return err == nil && newest >= index
 }
 
-// hasReplaced reports whether a snapshot of all entries up to the index was stored. Unlike Covers
-// it does not depend on older snapshots, which may have been damaged since the start.
+// hasReplaced reports whether a snapshot that covers all entries up to index has been stored.
+// Unlike Covers, it still works if an older snapshot has been damaged since startup.
 func (s *Snapshots) hasReplaced(index uint64) bool {
 	return index <= s.finished.Load() || s.Covers(index)
 }
@@ -277,13 +287,14 @@ func (s *Snapshots) Begun() uint64 { return s.newest.Load() }
 // snapshotSyncBytes is how much of a snapshot is written between two syncs.
 const snapshotSyncBytes = 4 << 20
 
-// syncingSink syncs a snapshot in pieces. Raft alone syncs it at its end, and each write to the log
-// would then wait until the disk has taken the whole snapshot. It also removes a snapshot that has
-// failed: raft leaves it if the disk is full, and so the disk would stay full.
+// syncingSink syncs a snapshot piece by piece. Raft alone would sync only at the end, and log
+// writes would then have to wait until the disk has written the whole snapshot. syncingSink also
+// removes a snapshot that has failed. Raft leaves it behind if the disk is full, so the disk would
+// stay full.
 type syncingSink struct {
 	raft.SnapshotSink
 	path     string // of the file that the inner sink writes
-	unsynced int    // bytes
+	unsynced int    // bytes written since the last sync
 	onFinish func() // is called when the snapshot is stored
 }
 
@@ -323,6 +334,6 @@ func (s *syncingSink) removeAfter(err error) error {
 // removeUnfinished removes the temporary directory of a snapshot, if it is still there. If that
 // fails, the next start removes it.
 func removeUnfinished(directory string) {
-	_ = os.Truncate(filepath.Join(directory, "state.bin"), 0) // raft may have left it open
+	_ = os.Truncate(filepath.Join(directory, "state.bin"), 0) // truncate first: raft may have left the file open, and then deleting it would free no space
 	_ = os.RemoveAll(directory)
 }

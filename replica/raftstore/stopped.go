@@ -13,11 +13,11 @@ import (
 	"github.com/kvorum/kvorum/replica/internal/journal"
 )
 
-// Stopped is the directory of a replica that does not run. Its methods only read.
+// Stopped gives read-only access to the directory of a replica that is not running.
 type Stopped struct {
 	Identity Identity
-	// SnapshotIndex and SnapshotTerm belong to the last entry of the newest snapshot, which
-	// OpenNewestState opens; 0: there is no snapshot.
+	// SnapshotIndex and SnapshotTerm identify the last entry of the newest snapshot, which
+	// OpenNewestState opens. Both are 0 if there is no snapshot.
 	SnapshotIndex, SnapshotTerm uint64
 
 	directory *Directory
@@ -61,7 +61,7 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 		return nil
 	}
 	return s.directory.readLog(s.journal, func(log *Log, _ raft.StableStore) error {
-		first, err := log.FirstIndex() // it may be after the snapshot or the first state
+		first, err := log.FirstIndex() // the log may start after the last index of the snapshot or FirstState
 		for index := max(s.SnapshotIndex, first, 1); err == nil && index <= log.Stored(); index++ {
 			var entry raft.Log
 			if err = log.GetLog(index, &entry); err == nil && !each(&entry) {
@@ -72,10 +72,11 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 	})
 }
 
-// CheckNothingAfter returns an error if the name of a snapshot has a higher index. Its description
-// cannot be read then, and the replica had more than it seems to have.
+// CheckNothingAfter returns an error if the name of any snapshot directory contains a higher index
+// than index. That means that the snapshot was skipped because its metadata is unreadable, and that
+// the replica had newer data than could be read.
 func (s *Stopped) CheckNothingAfter(index uint64) error {
-	snapshots, _ := os.ReadDir(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has read it, if it exists
+	snapshots, _ := os.ReadDir(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has already read this directory, if it exists
 	for _, snapshot := range snapshots {
 		var term, last uint64
 		_, err := fmt.Sscanf(snapshot.Name(), "%d-%d-", &term, &last)
@@ -88,7 +89,7 @@ func (s *Stopped) CheckNothingAfter(index uint64) error {
 
 // SnapshotTime is when the newest snapshot was stored, by its name; zero if there is none.
 func (s *Stopped) SnapshotTime() time.Time {
-	list, _ := listSnapshots(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has read it
+	list, _ := listSnapshots(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has already reported any error
 	if len(list) == 0 {
 		return time.Time{}
 	}

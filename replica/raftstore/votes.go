@@ -11,24 +11,25 @@ import (
 
 // Votes stores Raft's term and vote. It has two guards.
 //
-// G3, torn vote: raft stores a vote in two writes, first its term, then the candidate. After a
-// crash between them the restarted node would give the old candidate its vote in the new term,
-// without comparing logs (hashicorp/raft#661). Votes keeps the term of the vote in memory until the
-// candidate comes. Then it writes both, with the node's own term, as one record with a checksum.
+// G3, torn vote: raft stores a vote in two writes, first the term and then the candidate. After a
+// crash between the two, the restarted node would give its vote in the new term to the previous
+// candidate, without comparing logs (hashicorp/raft#661). Votes therefore keeps the term of the
+// vote in memory until the candidate arrives. It then writes both, together with the node's current
+// term, as one record with a checksum.
 //
-// G7, failed disk: it never returns a write error, since raft would panic. The caller, raft's main
-// loop, waits until the disk takes the write. If the node closes before that, the calling goroutine
-// ends.
+// G7, failed disk: Votes never returns a write error, because raft would panic. Instead it blocks
+// the caller, raft's main loop, until the disk accepts the write. If the node closes first, Votes
+// terminates the calling goroutine.
 type Votes struct {
 	raft.StableStore // raft-boltdb
-	// runs write until it succeeds; returns an error only when the node is closing
+	// retry runs write until it succeeds. It returns an error only when the node is closing.
 	retry func(write func() error) error
 
 	mu     sync.Mutex
 	stored hardState // what the store holds
-	// the term of a vote whose candidate is not known yet
+	// pendingTerm is the term of a vote whose candidate raft has not stored yet.
 	pendingTerm uint64
-	isPending   bool // there is such a vote
+	isPending   bool // pendingTerm is set
 }
 
 // openVotes reads the stored term and vote.
@@ -40,8 +41,9 @@ func openVotes(store raft.StableStore, retry func(write func() error) error) (*V
 	return &Votes{StableStore: store, retry: retry, stored: h}, nil
 }
 
-// ForgetBootstrap forgets the first term if nothing else was ever stored: a crash cut the first
-// start short, and raft must write its initial configuration again.
+// ForgetBootstrap forgets the stored term if it is 1 and there is no vote. The caller has found an
+// empty log, which means that a crash interrupted the first start, and raft must write its initial
+// configuration again.
 func (v *Votes) ForgetBootstrap() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -50,7 +52,8 @@ func (v *Votes) ForgetBootstrap() {
 	}
 }
 
-// write returns when the state is stored. If the node closes before, it ends the goroutine.
+// write stores h, and returns when it is on disk. If the node closes first, write terminates the
+// calling goroutine.
 func (v *Votes) write(h hardState) {
 	record := h.encode()
 	if err := v.retry(func() error { return v.StableStore.Set(keyHardState, record) }); err != nil {

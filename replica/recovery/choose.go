@@ -13,10 +13,12 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// sources has the copy from which each place is taken; nil: the place is missing.
+// sources maps each bucket to the shard copy from which its keys are taken. An element is nil if no
+// copy has that bucket.
 type sources [store.PlaceCount]*shardCopy
 
-// offer takes from a copy the places of which it is the newest owner so far (rule 2).
+// offer makes c the source of each of its buckets, unless a newer owner of that bucket has already
+// been found (rule 2 in doc.go).
 func (s *sources) offer(c *shardCopy) {
 	view := c.machine.View()
 	for place := range view.Places().All {
@@ -30,7 +32,7 @@ func (s *sources) offer(c *shardCopy) {
 // of returns the copy from which a key is taken.
 func (s *sources) of(key []byte) *shardCopy { return s[store.PlaceOf(key)] }
 
-// copies returns the copies that are used, by shard.
+// copies returns the copies that are the source of at least one bucket, sorted by shard.
 func (s *sources) copies() (used []*shardCopy) {
 	for _, c := range s {
 		if c != nil && !slices.Contains(used, c) {
@@ -41,7 +43,8 @@ func (s *sources) copies() (used []*shardCopy) {
 	return used
 }
 
-// placesOf returns the places that are taken from a copy; for nil, the missing ones.
+// placesOf returns the buckets that are taken from c. If c is nil, it returns the buckets that no
+// copy has.
 func (s *sources) placesOf(c *shardCopy) store.PlaceSet {
 	var places store.PlaceSetBuilder
 	for place, source := range s {
@@ -57,18 +60,20 @@ type chooser struct {
 	nodes    []*stoppedNode
 	observer Observer
 	sources  sources
-	splits   map[wire.Shard]*split // by new shard, until that is read
+	splits   map[wire.Shard]*split // indexed by the new shard's number; an element is deleted once that shard has been read
 }
 
-// split is what the replicas of a parent know about a new shard.
+// split is what the replicas of a parent shard know about a shard that was split off from it.
 type split struct {
-	// byNode: a replica of the new shard that has log entries began with its node's split snapshot.
+	// byNode holds the split snapshot that was found on each node. A replica of the new shard that
+	// has log entries started from the split snapshot on its own node.
 	byNode    map[*stoppedNode]*store.SplitSnapshot
-	committed *store.SplitSnapshot // nil: none is known to be
-	first     *shardCopy           // nil: the split was only in logs that are behind
+	committed *store.SplitSnapshot // the split snapshot that is known to be committed, or nil
+	first     *shardCopy           // the new shard's initial state; nil if the split appears only in logs that are behind
 }
 
-// readAll reads the shards in ascending order, so a parent comes before its new shards.
+// readAll reads the shards in ascending order, so that a parent is read before the shards that were
+// split off from it.
 func (ch *chooser) readAll(ctx context.Context) error {
 	left := map[wire.Shard]bool{}
 	for _, node := range ch.nodes {
@@ -97,7 +102,7 @@ func (ch *chooser) readShard(ctx context.Context, shard wire.Shard) {
 			best = c
 		}
 	}
-	var intact []string // ids in Raft
+	var intact []string // the ids of the intact replicas
 	for _, node := range ch.nodes {
 		if id, c := ch.readReplica(ctx, node, shard, cmp.Or(origin.byNode[node], origin.committed)); c != nil {
 			intact = append(intact, id)
@@ -137,7 +142,8 @@ func (ch *chooser) noteReleases(parent *shardCopy) {
 	}
 }
 
-// readReplica returns the Raft id and the state of a node's replica; nil if it has no intact one.
+// readReplica returns the id and the state of a node's replica of a shard. The state is nil if the
+// node has no intact replica of that shard.
 func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard wire.Shard, initial *store.SplitSnapshot) (string, *shardCopy) {
 	for _, made := range node.Replicas {
 		if made.Shard != shard || made.Removed {
@@ -150,7 +156,8 @@ func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard wir
 			return made.ID, c
 		}
 		if ctx.Err() == nil {
-			// That advice is for a cluster that still works.
+			// Remove DamageAdvice from the message, because it applies only to a cluster that is
+			// still running.
 			reason, _, _ := strings.Cut(err.Error(), raftstore.DamageAdvice)
 			ch.observer.Damaged(fmt.Errorf("%s is not used: %s", path, strings.TrimSuffix(strings.TrimRight(reason, "; "), ", or")))
 		}
@@ -164,7 +171,7 @@ func (ch *chooser) noteSplits(node *stoppedNode, parent *shardCopy) {
 		if s.committed == nil && initial.Index <= parent.commitIndex {
 			s.committed, s.first = initial, parent.copyOfSplit(initial)
 		}
-		if s.committed == nil { // otherwise one is enough, which saves memory
+		if s.committed == nil { // once a committed split snapshot is known, keep only that one, to save memory
 			s.byNode[node] = initial
 		}
 	}

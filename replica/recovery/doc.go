@@ -1,6 +1,6 @@
-// Package recovery makes a backup from the data directories of stopped nodes. It changes none of
-// them. The backup is restored into a new cluster, so lost nodes that come back cannot form a
-// second half of the old one.
+// Package recovery makes a backup from the data directories of stopped nodes, without changing
+// these directories. The backup is meant to be restored into a new cluster, so that lost nodes that
+// come back later cannot cause a split brain.
 //
 // The rules:
 //

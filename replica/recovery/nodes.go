@@ -21,8 +21,8 @@ func (n *stoppedNode) replicaDirectory(shard wire.Shard) string {
 	return filepath.Join(n.directory, fmt.Sprint(membership.ReplicaDirectoryPrefix, shard))
 }
 
-// lockNodes locks data directories of different nodes of one cluster. The caller must unlock the
-// returned ones, also after an error.
+// lockNodes locks the data directories, and checks that they belong to different nodes of the same
+// cluster. The caller must unlock the returned nodes, even if there is an error.
 func lockNodes(directories []string) (nodes []*stoppedNode, err error) {
 	for _, directory := range directories {
 		record, err := membership.ReadStopped(directory)
@@ -43,7 +43,8 @@ func lockNodes(directories []string) (nodes []*stoppedNode, err error) {
 			return nodes, fmt.Errorf("%s cannot be locked: stop the node that uses it", directory)
 		}
 		nodes = append(nodes, node)
-		// Again: the node may have been stopping.
+		// Read the record again under the lock, because the node may still have been running during
+		// the first read.
 		if node.Stopped, err = membership.ReadStopped(directory); err != nil {
 			return nodes, err
 		}

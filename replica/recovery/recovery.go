@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Observer is told how the reading goes.
+// Observer is notified of the progress of Read.
 type Observer interface {
 	// Reading is called before the directory of a replica is read.
 	Reading(directory string)
@@ -31,9 +31,9 @@ type Backup struct {
 	uncertain map[string]bool
 }
 
-// Read recovers the keys in the data directories of stopped nodes. It returns an error if a
-// directory is in use, is no data directory or belongs to another cluster than the others, or if no
-// replica has data.
+// Read recovers the keys from the data directories of stopped nodes. It returns an error if a
+// directory is in use, is not a data directory, or belongs to a different cluster than the others.
+// It also fails if no replica has data.
 func Read(ctx context.Context, directories []string, observer Observer) (*Backup, error) {
 	nodes, err := lockNodes(directories)
 	for _, node := range nodes {

@@ -27,13 +27,13 @@ type shardCopy struct {
 	shard   wire.Shard
 	machine *store.StateMachine
 	end     position
-	written time.Time // of the last entry or the snapshot
-	// committed is the state at commitIndex. If even the split that made the shard is not known to
-	// be committed, it is a state of the parent, and commitIndex is 0.
+	written time.Time // when the last entry, or else the snapshot, was written
+	// committed is the state at commitIndex. If not even the split that created this shard is known
+	// to be committed, committed is a state of the parent shard, and commitIndex is 0.
 	committed      *store.View
 	commitIndex    uint64
-	splitSnapshots map[wire.Shard]*store.SplitSnapshot // all that the replay has seen, by new shard
-	isCurrent      bool                                // rule 3
+	splitSnapshots map[wire.Shard]*store.SplitSnapshot // all split snapshots seen during the replay, indexed by the new shard's number
+	isCurrent      bool                                // the copy is known to have all acknowledged writes (rule 3 in doc.go)
 
 	// isReleased says that this is the first state of a new shard, and that the parent no longer
 	// keeps that state (rule 6).
@@ -50,7 +50,8 @@ func (c *shardCopy) copyOfSplit(initial *store.SplitSnapshot) *shardCopy {
 	return child
 }
 
-// checkReplica checks a replica's directory, and that it is the one that its node has made.
+// checkReplica checks a replica's directory for damage, and checks that it really is the directory
+// that the node created for this replica.
 func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raftstore.Stopped, error) {
 	var first *raftstore.FirstState
 	if made.Parent != nil {
@@ -69,8 +70,9 @@ func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raf
 	return files, nil
 }
 
-// replayReplica applies the snapshot and the whole log of a replica. initial is the first state of
-// a shard that a split has made, or nil. A replica that has stored nothing gives an empty copy.
+// replayReplica loads a replica's snapshot and applies its whole log. initial is the initial state
+// if the shard was created by a split, and nil otherwise. A replica that has stored nothing yields
+// an empty copy.
 func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, initial *store.SplitSnapshot) (*shardCopy, error) {
 	path := node.replicaDirectory(made.Shard)
 	files, err := checkReplica(path, node, made)
@@ -120,9 +122,10 @@ func (c *shardCopy) loadSnapshot(path string, files *raftstore.Stopped) error {
 	return nil
 }
 
-// usableLog returns the last index of the log, and the highest commit index that it names. Both are
-// 0 if the log contradicts the snapshot: then no entry after the snapshot was committed (guard G8).
-// The data of a snapshot may be ahead of its description, so the log is compared with both.
+// usableLog returns the last index of the log, and the highest commit index that its entries
+// record. Both are 0 if the log conflicts with the snapshot, because then no entry after the
+// snapshot was committed (see guard G8). The data in a snapshot can be ahead of the index in its
+// metadata, so the log is compared with both.
 func usableLog(files *raftstore.Stopped, snapshot *store.View) (last, commitIndex uint64, err error) {
 	err = files.Entries(func(entry *raft.Log) bool {
 		if entry.Index == files.SnapshotIndex && entry.Term != files.SnapshotTerm ||
@@ -157,7 +160,8 @@ func (c *shardCopy) apply(entry *raft.Log) error {
 	return nil
 }
 
-// publish keeps what is needed of the present state.
+// publish publishes the state machine's current state, and records from it the end of the log, the
+// committed view and any split snapshots.
 func (c *shardCopy) publish() {
 	c.machine.Publish()
 	view := c.machine.View()
@@ -170,7 +174,8 @@ func (c *shardCopy) publish() {
 	}
 }
 
-// uncertainKeys returns the keys in some places that have changed after the commit index (rule 4).
+// uncertainKeys returns the keys in the given buckets that changed after the commit index (rule 4
+// in doc.go).
 func (c *shardCopy) uncertainKeys(places store.PlaceSet) (keys [][]byte) {
 	last := c.machine.View()
 	last.Scan(store.Selection{}, func(key []byte, row store.Row) bool {

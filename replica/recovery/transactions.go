@@ -7,11 +7,12 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// openTransaction is a transaction of which a lock or the decision is left.
+// openTransaction is an unfinished transaction: at least one of its locks, or its decision, still
+// exists.
 type openTransaction struct {
 	id       store.TransactionID
 	decision store.Decision
-	keys     [][]byte // all that are known
+	keys     [][]byte // all keys that are known to belong to the transaction
 	locked   [][]byte
 }
 
@@ -43,8 +44,8 @@ func (s *sources) openTransactions() (all []*openTransaction) {
 	return all
 }
 
-// settle ends all open transactions, and returns the keys of each that may be applied in part
-// (rule 5).
+// settle finishes all open transactions. It returns the keys of each transaction that may have been
+// applied only in part (rule 5 in doc.go).
 func (s *sources) settle() (uncertain [][][]byte, err error) {
 	commands := map[*shardCopy][]store.Command{}
 	for _, t := range s.openTransactions() {

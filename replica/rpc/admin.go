@@ -32,7 +32,8 @@ const (
 	pathSettings     = "/v1/shard/settings"
 )
 
-// splitPaths has a path for each command of a split, so that a peer can name no other command.
+// splitPaths returns the path for each command of a split. The path determines the kind of command,
+// so a peer cannot use these calls to propose any other command.
 func splitPaths() map[store.CommandKind]string {
 	return map[store.CommandKind]string{
 		store.CommandPlanSplit:    "/v1/shard/plan-split",

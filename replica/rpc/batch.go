@@ -19,12 +19,13 @@ const pathBatch = "/v1/shard/batch"
 
 const (
 	resultsBuffer = 32 << 10
-	// resultsBytes is what remoteResults takes: its buffer, a value of that size, and the buffers
-	// of the connection.
+	// resultsBytes is the memory that a remoteResults needs: its buffer, one value of the same
+	// size, and the buffers of the connection.
 	resultsBytes = 3 * resultsBuffer
 )
 
-// ExecuteBatch sends nothing if there is no memory for the reply.
+// ExecuteBatch implements kv.Replica. It reserves the memory for the reply first, and sends nothing
+// if that fails.
 func (c replicaClient) ExecuteBatch(ctx context.Context, requests []*kv.Request, o kv.BatchOptions) (kv.ShardResults, error) {
 	r := &remoteResults{from: c.endpoint, requests: requests, held: c.client.budget.Holder()}
 	err := httpio.TakeMemory(r.held, resultsBytes+int64(encodedBytes(requests)))
@@ -62,7 +63,7 @@ type remoteResults struct {
 	held     *budget.Holder
 	next     int
 	broken   error
-	// valueBytes is the part of held that is for the last value.
+	// valueBytes is how much of held is reserved for the most recently read value.
 	valueBytes int64
 }
 
@@ -92,9 +93,9 @@ func (r *remoteResults) read() (kv.Result, error) {
 		return kv.Result{}, err
 	}
 	if size := r.replies.last.reply.Size; r.replies.last.refusal == nil && size > resultsBuffer {
-		if !r.held.Take(size) { // only a get has such a value, and it has changed nothing
+		if !r.held.Take(size) { // only a get can return such a large value, so failing it hides no applied write
 			_, err := io.CopyN(io.Discard, r.replies.frames.from, size)
-			return kv.Result{Err: wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value of another one: try again later, or read its key alone")}, err
+			return kv.Result{Err: wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value from another node: try again later, or read this key in a request of its own")}, err
 		}
 		r.valueBytes = size
 	}
@@ -134,7 +135,8 @@ func (s *replicaServer) serveBatch(w http.ResponseWriter, req *http.Request) err
 	return nil
 }
 
-// decodeBatch returns valid requests. held gets their memory, and that of the reply.
+// decodeBatch decodes and validates the requests of a batch. It charges their memory, and the
+// memory for the reply, to held.
 func decodeBatch(frames []byte, maxValue int64, held *budget.Holder) (requests []*kv.Request, err error) {
 	count := 0
 	for rest := frames; len(rest) > 0; count++ {
@@ -149,7 +151,8 @@ func decodeBatch(frames []byte, maxValue int64, held *budget.Holder) (requests [
 	for i := range all {
 		var content []byte
 		content, frames, _ = cutFrame(frames)
-		// A write can stay queued after its call has ended. It must not keep the body alive.
+		// Copy the frame. A write can stay queued after its call has ended, and must not keep the
+		// whole body in memory.
 		if _, all[i], err = decodeRequest(bytes.Clone(content), maxValue); err != nil {
 			return nil, err
 		}
@@ -162,7 +165,7 @@ func decodeBatch(frames []byte, maxValue int64, held *budget.Holder) (requests [
 }
 
 func writeResults(to io.Writer, results kv.ShardResults, count int) error {
-	out := bufio.NewWriterSize(to, resultsBuffer) // it returns its first error again and again
+	out := bufio.NewWriterSize(to, resultsBuffer) // a bufio.Writer keeps returning its first error, so not every write needs a check
 	_, _ = out.Write(batchHeader{incomplete: results.Incomplete()}.encode())
 	for id := range uint64(count) {
 		reply, refusal := results.Next()

@@ -31,8 +31,8 @@ const (
 	streamBufferBytes = 16 << 10
 )
 
-// callJSON makes a call with a small JSON reply. path may have a query. The request's body is in:
-// nothing for nil, a []byte as it is, all else as JSON.
+// callJSON makes a call that has a small JSON reply. path may include a query. in is the request's
+// body: nil means no body, a []byte is sent unchanged, and any other value is encoded as JSON.
 func callJSON[Out any](ctx context.Context, to endpoint, method, path string, in any) (out Out, err error) {
 	at, err := url.Parse(path)
 	body, isEncoded := in.([]byte)
@@ -66,8 +66,9 @@ func (e endpoint) post(ctx context.Context, path string, in any) error {
 	return err
 }
 
-// refusalOf is the error that another node's reply carries, nil if it carries none. A body that is
-// cut off is a lost reply. One that is no problem body gives CodeInternal (outcome unknown).
+// refusalOf returns the error in another node's reply, or nil if the reply is a success. If the
+// body is cut off, the reply counts as lost. If the body is not a valid wire.Problem, the error has
+// CodeInternal, whose outcome is unknown.
 func (e endpoint) refusalOf(response *http.Response) error {
 	if response.StatusCode < http.StatusBadRequest {
 		return nil
@@ -82,7 +83,7 @@ func (e endpoint) refusalOf(response *http.Response) error {
 	if _, known := wire.Codes[problem.Code]; err != nil || !known {
 		return &wire.Error{Code: wire.CodeInternal, Detail: fmt.Sprintf("a node answered %s: %v", response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code)))}
 	}
-	retryAfter, _ := strconv.Atoi(response.Header.Get("Retry-After")) // 0: as its code says
+	retryAfter, _ := strconv.Atoi(response.Header.Get("Retry-After")) // 0 means the default for the error code
 	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: problem.MovedTo, Moved: problem.Moved, RetryAfter: retryAfter}
 }
 
@@ -90,14 +91,14 @@ func (e endpoint) refusalOf(response *http.Response) error {
 type call struct {
 	method        string
 	url           url.URL       // path and query
-	body          [][]byte      // sent one after the other, without a copy
-	headerTimeout time.Duration // for the reply to begin; 0: as long as the context
+	body          [][]byte      // pieces that are sent one after another, without being copied
+	headerTimeout time.Duration // limits the wait for the reply's headers; if 0, only the context limits it
 	pool          pool
 }
 
-// send sends a call to a node. ctx bounds the wait for the reply's headers. The body may then take
-// long, as long as something comes within stallTimeout; it must be closed. Errors are
-// *kv.TransportError.
+// send sends a call to a node. ctx limits only the wait for the reply's headers. Reading the body
+// may take any time, as long as it never stalls for stallTimeout. The caller must close the body.
+// Errors are of type *kv.TransportError.
 func (e endpoint) send(ctx context.Context, c call) (*http.Response, error) {
 	var sent atomic.Bool
 	work, cancel := context.WithCancelCause(traceSending(context.WithoutCancel(ctx), &sent))
@@ -125,9 +126,10 @@ func (e endpoint) send(ctx context.Context, c call) (*http.Response, error) {
 // traceSending sets sent as soon as a byte of the request may have left this node.
 func traceSending(ctx context.Context, sent *atomic.Bool) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		// The transport itself repeats a POST on another connection only when it wrote no byte of
-		// it on the first, so what counts is the last connection. No call may have the header
-		// Idempotency-Key: with it the transport would also repeat one that was sent.
+		// http.Transport retries a POST on another connection only if it wrote no byte of it to the
+		// first connection, so only the last connection matters. No call may have an
+		// Idempotency-Key header, because the transport would then also retry a request that was
+		// already sent.
 		GetConn: func(string) { sent.Store(false) },
 		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
 	})
@@ -142,8 +144,9 @@ func (c call) request(ctx context.Context, to endpoint) *http.Request {
 	}
 	request := &http.Request{Method: c.method, URL: &c.url, Host: "kvorum", Header: header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	if to.node == "" {
-		// No handshake checks who answers. A kept connection would stay with the node to which an
-		// outdated DNS record once led.
+		// The call is for whichever node has this address, so the handshake does not check who
+		// answers. If the address is a host name, do not reuse the connection. It would otherwise
+		// stay with the node to which an outdated DNS record once pointed.
 		_, err := netip.ParseAddrPort(to.address)
 		request.Close = err != nil
 	}
@@ -165,8 +168,9 @@ func readerOf(pieces [][]byte) io.Reader {
 	return &buffers
 }
 
-// openStream posts a body that goes on until ctx ends, and returns the body of the reply. It does
-// not use RoundTrip, which cannot report a broken connection while it waits for the request's body.
+// openStream sends a POST whose body continues until ctx ends, and returns the body of the reply.
+// It does not use RoundTrip, because RoundTrip cannot report a broken connection while it is
+// waiting for more of the request's body.
 func (e endpoint) openStream(ctx context.Context, path string, body io.Reader) (io.Reader, error) {
 	conn, err := e.client.dialer.dial(ctx, e)
 	if err != nil {
@@ -174,10 +178,11 @@ func (e endpoint) openStream(ctx context.Context, path string, body io.Reader) (
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	request := call{method: http.MethodPost, url: url.URL{Path: path}}.request(ctx, e)
-	// Without Close, a server that refuses the request would first wait for its end.
+	// Without Close, a server that refuses the request would wait for the end of the body before it
+	// replies.
 	request.ContentLength, request.Body, request.Close = -1, io.NopCloser(body), true
 	go func() {
-		_ = request.Write(bufio.NewWriterSize(conn, streamBufferBytes)) // it ends only by an error
+		_ = request.Write(bufio.NewWriterSize(conn, streamBufferBytes)) // the body never ends, so Write returns only on an error
 		_ = conn.Close()
 	}()
 	response, err := http.ReadResponse(bufio.NewReader(conn), request)

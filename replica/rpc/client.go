@@ -11,18 +11,19 @@ import (
 	"github.com/kvorum/kvorum/internal/peer"
 )
 
-// ClientConfig describes who calls other nodes, and how.
+// ClientConfig holds the identity and the settings with which a Client calls other nodes.
 type ClientConfig struct {
 	Self peer.Identity
-	// A node makes no calls until AdoptCluster has named its cluster. A standalone router takes the
-	// cluster of most of its Seeds, which are peer addresses.
+	// IsNode is true for a node, and false for a standalone router. A node makes no calls until it
+	// knows its cluster's id (see AdoptCluster). A standalone router joins the cluster to which
+	// most of its Seeds belong. Seeds are peer addresses.
 	IsNode   bool
 	Seeds    []string
 	Security *peer.Security // nil: no TLS
 	Dial     peer.DialFunc  // default: network.Dial
 	Logger   *slog.Logger
 
-	Budget        *budget.Budget // for replies that are streamed
+	Budget        *budget.Budget // limits the memory for streamed replies
 	MaxValueBytes int64          // largest value that this node takes
 }
 
@@ -57,10 +58,11 @@ func (c *Client) Close() {
 	}
 }
 
-// ClusterID is "" while the cluster is not known.
+// ClusterID returns the id of the cluster, or "" if it is not known yet.
 func (c *Client) ClusterID() string { return c.dialer.clusterID() }
 
-// AdoptCluster sets the id unless one is known. It reports false for that of another cluster.
+// AdoptCluster sets the id of the cluster, unless it is already known. It returns false if the
+// client already belongs to a different cluster.
 func (c *Client) AdoptCluster(id string) bool { return c.dialer.adopt(id) }
 
 // Replica returns the replica of a shard at another node.
@@ -69,7 +71,8 @@ func (c *Client) Replica(shard wire.Shard, node, address string) kv.Target {
 	return kv.Target{Shard: shard, Node: node, Address: address, Replica: replicaClient{e}, Admin: adminClient{e}}
 }
 
-// Node returns the node at a peer address. With the name "" it is whichever node is there.
+// Node returns a client for the node at a peer address. If name is "", it accepts whichever node
+// answers at that address.
 func (c *Client) Node(name, address string) kv.Node {
 	return nodeClient{endpoint{client: c, node: name, address: address, isNode: true}}
 }
@@ -87,7 +90,7 @@ type endpoint struct {
 	node    string
 	address string
 	shard   wire.Shard
-	isNode  bool // the node itself is meant, not its replica of the shard
+	isNode  bool // the call is for the node itself, not for its replica of the shard
 }
 
 func (e endpoint) String() string { return kv.Target{Node: e.node, Address: e.address}.String() }

@@ -10,33 +10,36 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// A frame is the length of its content in 4 bytes, big endian, and the content. Numbers are
-// unsigned varints. Strings and lists have their length in front. frames.go has the fields.
+// A frame consists of a 4-byte big-endian length, followed by that many bytes of content. In the
+// content, numbers are unsigned varints, and strings and lists are preceded by their length.
+// frames.go lists the fields.
 const lengthBytes = 4
 
 var errMalformedFrame = errors.New("a frame is malformed")
 
-// codec encodes or decodes the fields of a frame. One function lists the fields for both
-// directions, so the two cannot disagree. Encoding writes to no field.
+// codec encodes or decodes the fields of a frame. The same function lists the fields for both
+// directions, so encoding and decoding cannot disagree. Encoding never modifies a field.
 type codec struct {
 	decoding bool
 	data     []byte // encoded so far, or left to decode
-	start    int    // where in data the frame begins that is being encoded
+	start    int    // the offset in data of the frame that is being encoded
 	failed   bool
 }
 
-// encoder appends a frame to dst.
+// encoder returns a codec that appends a frame to dst.
 func encoder(dst []byte) codec { return codec{data: append(dst, 0, 0, 0, 0), start: len(dst)} }
 
 func decoder(content []byte) codec { return codec{decoding: true, data: content} }
 
-// frame ends the encoding. The caller will add so many more bytes to the content.
+// frame finishes the encoding and returns the data. more is the number of content bytes that the
+// caller will still append; the frame's length includes them.
 func (c *codec) frame(more int) []byte {
 	binary.BigEndian.PutUint32(c.data[c.start:], uint32(len(c.data)-c.start-lengthBytes+more))
 	return c.data
 }
 
-// err ends the decoding.
+// err finishes the decoding. It returns an error if a field was malformed or if bytes are left
+// over.
 func (c *codec) err() error {
 	if c.failed || len(c.data) > 0 {
 		return errMalformedFrame
@@ -57,7 +60,8 @@ func number[T ~uint8 | ~uint32 | ~uint64 | ~int | ~int64](c *codec, field *T) {
 	*field, c.data = T(value), c.data[size:]
 }
 
-// length codes the length of what follows. Each element takes at least one byte.
+// length encodes or decodes the length of a string or list. When decoding, it rejects a length that
+// exceeds the remaining data, because each element takes at least one byte.
 func (c *codec) length(n int) int {
 	if number(c, &n); c.decoding && (c.failed || n < 0 || n > len(c.data)) {
 		c.failed = true
@@ -76,7 +80,7 @@ func (c *codec) flag(field *bool) {
 	}
 }
 
-// bytes decodes without a copy.
+// bytes encodes or decodes a byte slice. The decoded slice points into the frame and is not a copy.
 func (c *codec) bytes(field *[]byte) {
 	if n := c.length(len(*field)); c.decoding {
 		*field, c.data = c.data[:n:n], c.data[n:]
@@ -85,7 +89,8 @@ func (c *codec) bytes(field *[]byte) {
 	}
 }
 
-// text allocates nothing if the field has the decoded text already.
+// text encodes or decodes a string. Decoding allocates nothing if the field already holds the same
+// text.
 func text[T ~string](c *codec, field *T) {
 	n := c.length(len(*field))
 	if !c.decoding {
@@ -105,7 +110,8 @@ func (c *codec) deadline(field *time.Time) {
 	}
 }
 
-// optional codes whether a field is there. If so, the caller codes what it points to.
+// optional encodes or decodes whether a pointer field is set. If it returns true, the caller must
+// encode or decode the value that the field points to.
 func optional[T any](c *codec, field **T) bool {
 	present := *field != nil
 	if c.flag(&present); c.decoding && present {
@@ -114,7 +120,8 @@ func optional[T any](c *codec, field **T) bool {
 	return present
 }
 
-// list codes the length of a list, and returns it. The caller codes the elements.
+// list encodes or decodes the length of a list, and returns that length. The caller must then
+// encode or decode the elements.
 func list[S ~[]T, T any](c *codec, field *S) int {
 	n := c.length(len(*field))
 	if c.decoding && n > 0 {
@@ -132,7 +139,7 @@ func cutFrame(data []byte) (content, rest []byte, err error) {
 	return data[lengthBytes:end:end], data[end:], nil
 }
 
-// maxFrameBytes bounds the content of replies, and of the requests in a key stream.
+// maxFrameBytes limits the content of a reply frame, and of a request frame in a key stream.
 const maxFrameBytes = 16 << 10
 
 // frameReader reads frames of at most maxFrameBytes.
@@ -141,7 +148,7 @@ type frameReader struct {
 	buffer []byte
 }
 
-// next returns content that is valid until the next call.
+// next returns the content of the next frame, which is valid until the next call.
 func (r *frameReader) next() ([]byte, error) {
 	r.buffer = slices.Grow(r.buffer[:0], 128)[:lengthBytes]
 	if _, err := io.ReadFull(r.from, r.buffer); err != nil {

@@ -15,22 +15,24 @@ import (
 )
 
 const (
-	// dialTimeout bounds the look-up of the name, the connection and the handshake. A host that has
-	// vanished does not answer at all. The request was not sent then, and another replica may lead.
+	// dialTimeout limits the name lookup, the connection and the handshake together. It is short
+	// because a host that has vanished does not answer at all. The request is then known to be
+	// unsent, and can be tried at another replica, which may have become the leader.
 	dialTimeout = time.Second
-	seedTimeout = 500 * time.Millisecond // for the seeds to name their clusters
+	seedTimeout = 500 * time.Millisecond // how long to wait for the seeds to report their cluster ids
 )
 
-// dialer connects to the nodes of one cluster for as long as it runs. A node is told its cluster. A
-// standalone router takes that of its seeds.
+// dialer opens connections, and makes sure that during its whole lifetime they all lead to nodes of
+// the same cluster. A node is told the id of its cluster, whereas a standalone router learns the id
+// from its seeds.
 type dialer struct {
 	cfg        ClientConfig
 	handshakes handshakes
-	cluster    atomic.Pointer[string]    // its id; nil: not known yet
-	warned     atomic.Pointer[time.Time] // when another cluster was last logged
+	cluster    atomic.Pointer[string]    // the cluster's id; nil until it is known
+	warned     atomic.Pointer[time.Time] // when explain last logged a contact with another cluster
 }
 
-// clusterID is "" while the cluster is not known.
+// clusterID returns the id of the cluster, or "" if it is not known yet.
 func (d *dialer) clusterID() string {
 	if id := d.cluster.Load(); id != nil {
 		return *id
@@ -38,20 +40,20 @@ func (d *dialer) clusterID() string {
 	return ""
 }
 
-// adopt takes id for that of the cluster if none is known yet. It reports false if id is that of
-// another cluster.
+// adopt sets the id of the cluster, unless it is already known. It returns false if id belongs to a
+// different cluster.
 func (d *dialer) adopt(id string) bool {
 	return id == "" || d.cluster.CompareAndSwap(nil, &id) || d.clusterID() == id
 }
 
-// dial connects to a node of the cluster, or to one that has no cluster.
+// dial connects to a node that belongs to this cluster, or that does not belong to any cluster yet.
 func (d *dialer) dial(ctx context.Context, to endpoint) (net.Conn, error) {
 	if d.cfg.IsNode && d.clusterID() == "" {
 		return nil, kv.ErrNoCluster
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	if d.cfg.Security != nil { // other connections are cheap
+	if d.cfg.Security != nil { // limit only TLS handshakes, because plain connections are cheap
 		end, err := d.handshakes.begin(to.address)
 		if err != nil {
 			return nil, err
@@ -81,8 +83,9 @@ func (d *dialer) handshake(ctx context.Context, to endpoint) (net.Conn, peer.Ide
 	return d.cfg.Security.Dial(ctx, self, peer.API, peer.Target{Address: to.address, Node: to.node, Dial: d.cfg.Dial})
 }
 
-// chooseAmongSeeds adopts the cluster of more than half of the seeds that name one: the address of
-// a seed may have gone to another cluster before this router started.
+// chooseAmongSeeds asks all seeds for their cluster id, and adopts the id that more than half of
+// the reported ids agree on. One seed is not enough, because its address may have been reassigned
+// to a node of another cluster before this router started.
 func (d *dialer) chooseAmongSeeds(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
@@ -111,8 +114,9 @@ func (d *dialer) chooseAmongSeeds(ctx context.Context) error {
 	return &peer.Refusal{Reason: peer.WrongCluster, Detail: "the nodes of --seeds belong to different clusters"}
 }
 
-// explain logs, once a minute, that a standalone router has met another cluster, and adds to the
-// error what to do.
+// explain handles the error that a standalone router gets when it reaches a node of another
+// cluster. It adds advice to the error, and logs it at most once a minute. Other errors are
+// returned unchanged.
 func (d *dialer) explain(err error) error {
 	var refusal *peer.Refusal
 	if d.cfg.IsNode || !errors.As(err, &refusal) || refusal.Reason != peer.WrongCluster {
@@ -126,21 +130,24 @@ func (d *dialer) explain(err error) error {
 }
 
 const (
-	maxHandshakes = 4 // with one node at a time
-	// handshakeWait leaves a handshake half of dialTimeout: one that is given up is wasted work.
+	maxHandshakes = 4 // the limit of concurrent TLS handshakes with one node
+	// handshakeWait is how long a dial waits for its turn. It leaves half of dialTimeout for the
+	// handshake itself, because a handshake that times out is wasted work.
 	handshakeWait = dialTimeout / 2
 )
 
-var errHandshakes = errors.New("earlier connections to it are still being opened")
+var errHandshakes = errors.New("earlier connections to this node are still being opened")
 
-// handshakes bounds the TLS handshakes with each node. After an election all waiting requests want
-// a connection at once. On a busy machine their handshakes would all time out and begin again, and
-// leave no CPU time for Raft. A request that waits takes any connection that becomes free.
+// handshakes limits the concurrent TLS handshakes with each node. After an election, all waiting
+// requests need a connection at once. On a busy machine their handshakes would all time out and
+// start again, and would leave no CPU time for Raft. While a request waits for its turn, it can use
+// any existing connection that becomes free.
 type handshakes struct {
-	running sync.Map // by address: a channel with one token for each handshake
+	running sync.Map // maps an address to a channel that holds one value per running handshake
 }
 
-// begin waits until a handshake may begin. The function must be called at its end.
+// begin waits until a handshake with address may begin. The caller must call end when the handshake
+// is over.
 func (h *handshakes) begin(address string) (end func(), err error) {
 	found, _ := h.running.LoadOrStore(address, make(chan struct{}, maxHandshakes))
 	tokens := found.(chan struct{})

@@ -9,9 +9,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// This is the one encoding of key operations between nodes. Each request has an id, which its reply
-// repeats. The value of a request is the rest of its frame. The value of a reply follows its frame,
-// so that it can be passed on while it arrives.
+// This file defines the encoding that all key operations between nodes use. Each request has an id,
+// which its reply repeats. A request's value is the rest of its frame. A reply's value follows
+// after its frame, so that a router can forward the value while it is still arriving.
 
 func (c *codec) request(id *uint64, r *kv.Request) {
 	number(c, id)
@@ -54,17 +54,19 @@ func (c *codec) tags(field **kv.Tags) {
 	}
 }
 
-// appendRequest appends a frame up to the request's value, which must follow.
+// appendRequest appends the frame of a request, except for the value. The caller must append the
+// value.
 func appendRequest(dst []byte, id uint64, req *kv.Request) []byte {
 	c := encoder(dst)
 	c.request(&id, req)
 	return c.frame(len(req.Value))
 }
 
-// decodeRequest returns a valid request, which refers to content, or a *wire.Error.
+// decodeRequest decodes and validates a request. The request's key and value point into content.
+// Errors are of type *wire.Error.
 func decodeRequest(content []byte, maxValue int64) (id uint64, req kv.Request, err error) {
 	c := decoder(content)
-	req.Consistency = wire.Linearizable // see text
+	req.Consistency = wire.Linearizable // preset the usual value, so that decoding it needs no allocation: see text
 	c.request(&id, &req)
 	if c.failed {
 		return id, req, wire.Invalid("%v", errMalformedFrame)
@@ -75,8 +77,8 @@ func decodeRequest(content []byte, maxValue int64) (id uint64, req kv.Request, e
 
 // batchHeader is the first frame of a batch, and of its results.
 type batchHeader struct {
-	auto       bool // of a batch
-	incomplete bool // of results
+	auto       bool // set in requests only: the batch is an auto-batch
+	incomplete bool // set in replies only: see kv.ShardResults.Incomplete
 }
 
 func (c *codec) batchHeader(h *batchHeader) {
@@ -100,7 +102,7 @@ func decodeBatchHeader(content []byte) (h batchHeader, err error) {
 type replyFrame struct {
 	id      uint64
 	refusal *wire.Error
-	reply   kv.Reply // unless there is a refusal
+	reply   kv.Reply // valid only if refusal is nil
 }
 
 func (c *codec) reply(f *replyFrame) {
@@ -133,10 +135,11 @@ func (c *codec) reply(f *replyFrame) {
 	c.flag(&p.Receipt.AtLeader)
 }
 
-// maxDetailBytes keeps an error within maxFrameBytes.
+// maxDetailBytes limits the length of an error's detail, so that its frame fits into maxFrameBytes.
 const maxDetailBytes = 2 << 10
 
-// appendReply appends the frame of err, or else of reply, whose value must follow.
+// appendReply appends the frame for err, or for reply if err is nil. The caller must append the
+// reply's value.
 func appendReply(dst []byte, id uint64, reply *kv.Reply, err error) []byte {
 	f := replyFrame{id: id, reply: *reply}
 	if err != nil {
@@ -151,14 +154,14 @@ func appendReply(dst []byte, id uint64, reply *kv.Reply, err error) []byte {
 // replyReader reads replies.
 type replyReader struct {
 	frames frameReader
-	last   replyFrame // the next one shares the strings that are equal
+	last   replyFrame // the last frame read; the next frame reuses its strings where they are equal
 }
 
 func newReplyReader(from io.Reader) *replyReader {
 	return &replyReader{frames: frameReader{from: from}}
 }
 
-// decode reads a frame into last. The caller must ask whether it is valid.
+// decode reads a frame into last, without validating it. The caller must call isValid.
 func (r *replyReader) decode() error {
 	content, err := r.frames.next()
 	if err != nil {
@@ -170,7 +173,8 @@ func (r *replyReader) decode() error {
 	return c.err()
 }
 
-// next reads a valid frame into last. isRead says what it answers.
+// next reads a frame into last and validates it. isRead says whether the frame answers a read or a
+// write.
 func (r *replyReader) next(isRead bool) error {
 	err := r.decode()
 	if err == nil && !r.last.isValid(isRead) {
@@ -179,7 +183,7 @@ func (r *replyReader) next(isRead bool) error {
 	return err
 }
 
-// nextFor is next if it is known which request must be answered.
+// nextFor is like next, but also checks that the frame answers the request with this id.
 func (r *replyReader) nextFor(id uint64, req *kv.Request) error {
 	err := r.next(req.Operation.Reads())
 	if err == nil && r.last.id != id {
@@ -188,7 +192,7 @@ func (r *replyReader) nextFor(id uint64, req *kv.Request) error {
 	return err
 }
 
-var errUnasked = errors.New("a reply came for no request")
+var errUnasked = errors.New("a reply does not match any request")
 
 // result returns what the last frame says, and reads the whole value that follows it.
 func (r *replyReader) result() (result kv.Result, err error) {
@@ -220,7 +224,7 @@ func (f *replyFrame) isValid(isRead bool) bool {
 		if !known {
 			return false
 		}
-		if !isRead { // a read that finds no key was applied
+		if !isRead { // a read has the outcome "applied" even if it has a code, such as for a missing key
 			outcome = row.Outcome
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// pathKey takes the frame of one request, and returns that of its reply. A read is a GET, so that
-// net/http repeats it if an idle connection turns out to be closed.
+// pathKey takes the frame of one request, and returns the frame of its reply. A read is sent as a
+// GET, so that net/http retries it if an idle connection turns out to be closed.
 const pathKey = "/v1/shard/key"
 
 // smallValueBytes is the size up to which the value of a reply is read before Execute returns.
@@ -28,16 +28,17 @@ func (s *replicaServer) keyRoutes() {
 	s.handle(http.MethodPost, pathBatch, "batch", s.serveBatch)
 }
 
-// Execute sends a small request in the key stream, and any other in a call of its own.
+// Execute implements kv.Replica. It sends a small request through the key stream (see pathStream),
+// and any other request in an HTTP call of its own.
 func (c replicaClient) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	if !fitsStream(req) {
 		return c.callKey(ctx, req)
 	}
 	reply, err := c.client.streams.execute(ctx, c.endpoint, req)
-	if isRefusal(err, wire.CodeDraining) { // that stream has ended, and the node may have a new replica
+	if isRefusal(err, wire.CodeDraining) { // the old stream is retired; try a new one, because the node may have a new replica of the shard
 		reply, err = c.client.streams.execute(ctx, c.endpoint, req)
 	}
-	if req.Operation.Reads() && isRefusal(err, wire.CodeSendAlone) { // the value is large
+	if req.Operation.Reads() && isRefusal(err, wire.CodeSendAlone) { // the value is too large for the key stream
 		return c.callKey(ctx, req)
 	}
 	return reply, err
@@ -69,7 +70,8 @@ func (c replicaClient) callKey(ctx context.Context, req *kv.Request) (kv.Reply, 
 	return result.Reply, result.Err
 }
 
-// openFrames makes a call, and returns the body of its reply unless that is a refusal.
+// openFrames makes a call and returns the body of its reply. If the other node refuses the call, it
+// returns the refusal as an error.
 func (c replicaClient) openFrames(ctx context.Context, k call) (io.ReadCloser, error) {
 	response, err := c.send(ctx, k)
 	if err != nil {
@@ -82,7 +84,8 @@ func (c replicaClient) openFrames(ctx context.Context, k call) (io.ReadCloser, e
 	return response.Body, nil
 }
 
-// requestOverhead is more than a request's frame usually has beside its keys and value, in bytes.
+// requestOverhead is a generous estimate of the bytes in a request's frame other than its key, its
+// idempotency key and its value.
 const requestOverhead = 64
 
 // encodedBytes is about how much memory encodeRequests takes.
@@ -104,7 +107,8 @@ func encodeRequests(header []byte, requests ...*kv.Request) (pieces [][]byte) {
 	return append(pieces, frames)
 }
 
-// readFrames reads the body of a call. It returns the content of the first frame, and the others.
+// readFrames reads the body of a call. It returns the content of the first frame, and the remaining
+// frames undecoded.
 func (s *replicaServer) readFrames(w http.ResponseWriter, req *http.Request, held *budget.Holder) (first, rest []byte, err error) {
 	limit := kv.MaxBatchBytes(s.cfg.MaxValueBytes) + wire.MaxBatchOperations*requestOverhead
 	body, err := httpio.ReadValue(w, req, limit, held)
@@ -134,7 +138,8 @@ func (s *replicaServer) serveKey(w http.ResponseWriter, httpReq *http.Request) {
 
 const contentTypeFrames = "application/octet-stream"
 
-// executeKey leaves the limiter before the value is sent, which takes as long as a client likes.
+// executeKey decodes and executes the request. The request stops counting against the limiter
+// before the value is sent, because a slow client can make sending take arbitrarily long.
 func (s *replicaServer) executeKey(w http.ResponseWriter, httpReq *http.Request) (req kv.Request, reply kv.Reply, err error) {
 	if err := s.limiter.Enter(); err != nil {
 		return req, reply, err

@@ -19,19 +19,20 @@ type lineStream struct {
 	from    endpoint
 	body    io.ReadCloser
 	lines   *bufio.Reader
-	largest int            // bytes of the largest key and value that this node takes; others may take more
-	held    *budget.Holder // for the buffers, and for a line that does not fit into them
+	largest int            // this node's size limit for a key plus its value; other nodes may have higher limits
+	held    *budget.Holder // the memory reserved for the buffers, and for a line that does not fit into them
 }
 
 const (
 	lineBuffer = 32 << 10
-	// lineStreamBytes is what a stream takes: its buffer, what a line in it becomes, and the
-	// buffers of the connection.
+	// lineStreamBytes is the memory that a lineStream needs: its buffer, the decoded form of a line
+	// that fits into that buffer, and the buffers of the connection.
 	lineStreamBytes = 3 * lineBuffer
 )
 
-// openLines posts query as JSON, for a reply in NDJSON. If there is no memory for the reply,
-// nothing was sent. Other errors are those of send and the other node's refusals.
+// openLines posts query as JSON, and returns the NDJSON reply. It reserves the memory for the reply
+// first, and sends nothing if that fails. Any other error comes from send, or is a refusal by the
+// other node.
 func (e endpoint) openLines(ctx context.Context, pool pool, path string, query any) (*lineStream, error) {
 	body, err := json.Marshal(query)
 	if err != nil {
@@ -68,7 +69,7 @@ func (s *lineStream) decode(into any) error {
 // line returns the next line, which is valid until the next call. The error is a
 // *kv.TransportError, or a *wire.Error if there is no memory for this line.
 func (s *lineStream) line() ([]byte, error) {
-	s.held.Give(s.held.Held() - lineStreamBytes) // the memory of the previous line
+	s.held.Give(s.held.Held() - lineStreamBytes) // release the memory of the previous line
 	line, err := s.lines.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
 		line, err = s.longLine(line)
@@ -79,7 +80,7 @@ func (s *lineStream) line() ([]byte, error) {
 		return line, nil
 	case errors.As(err, &refused):
 		return nil, err
-	case errors.Is(err, io.EOF): // a last line without newline was cut
+	case errors.Is(err, io.EOF): // the reply ended before the line was complete
 		err = io.ErrUnexpectedEOF
 	}
 	return nil, s.from.lost(err)
@@ -103,7 +104,8 @@ func (s *lineStream) longLine(piece []byte) (long []byte, err error) {
 			break
 		}
 	}
-	// For the value that is made of the line. A byte of it has at most six in JSON.
+	// Also reserve memory for the value that will be decoded from the line. That value has at least
+	// a sixth of the line's size, because one byte takes at most six bytes in JSON.
 	if err == nil && !s.held.Take(int64(max(len(long)/6, min(len(long), s.largest)))) {
 		return nil, errNoMemoryForLine()
 	}
@@ -111,7 +113,7 @@ func (s *lineStream) longLine(piece []byte) (long []byte, err error) {
 }
 
 func errNoMemoryForLine() error {
-	return wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value of another one: try again later, or read its key alone")
+	return wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value from another node: try again later, or read this key in a request of its own")
 }
 
 func (s *lineStream) Close() {

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/internal/httpio"
 )
 
-// metrics count what this replica carried out for other nodes. What clients asked this node for is
-// counted by the front end.
+// metrics counts the requests that this replica has executed for other nodes. Requests that clients
+// send to this node are counted by the HTTP API instead.
 type metrics struct {
 	unregister func()
 	operations *prometheus.CounterVec
@@ -19,7 +19,7 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer, limiter *httpio.Limiter) *metrics {
 	m := &metrics{
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "kvorum_peer_operations_total", Help: "Requests from other nodes, by what became of them.",
+			Name: "kvorum_peer_operations_total", Help: "Requests from other nodes, by outcome.",
 		}, []string{"operation", "outcome", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "kvorum_peer_operation_seconds", Help: "Time from the first byte of a request of another node to its reply.",

@@ -23,8 +23,8 @@ const (
 	maxNewReplicaBytes = 1 << 20
 )
 
-// nodeRoutes answers the calls of kv.Node. No limit of requests or memory applies to them: a node
-// under load must not look unreachable.
+// nodeRoutes returns the handler for the calls of kv.Node. These calls are exempt from the limits
+// on requests and memory, because an overloaded node must not appear to be unreachable.
 func nodeRoutes(cfg ServerConfig) http.Handler {
 	m := newMux()
 	handleNodeGet(m, pathTable, cfg.Routing.Table)
@@ -42,7 +42,7 @@ func nodeRoutes(cfg ServerConfig) http.Handler {
 		if json.NewDecoder(io.LimitReader(req.Body, maxReplyBytes)).Decode(&caller) != nil {
 			return caller, wire.Invalid("the body is not the contact of a node")
 		}
-		caller.SourceHost, _, _ = net.SplitHostPort(req.RemoteAddr) // "" if it has none
+		caller.SourceHost, _, _ = net.SplitHostPort(req.RemoteAddr) // stays "" if the address has no host
 		return cfg.Routing.Contact(req.Context(), caller)
 	})
 	return m

@@ -11,12 +11,14 @@ import (
 	"time"
 )
 
-// Bounds of the connections to one node, in each pool. Beyond them requests wait, unsent.
+// These limits apply to the connections to one node, separately for each pool. When all connections
+// are in use, further requests wait without being sent.
 const (
 	maxConnections     = 1024
 	maxIdleConnections = 256
-	// idleTimeout is shorter than that of the servers, so that the dialer closes idle connections:
-	// if a server closed one while a request is on its way, the outcome would be unknown.
+	// idleTimeout is shorter than the servers' idle timeout, so that it is always the client that
+	// closes an idle connection. If a server closed a connection while a request is on its way, the
+	// request's outcome would be unknown.
 	idleTimeout = 30 * time.Second
 )
 
@@ -39,8 +41,8 @@ func newTransport(d *dialer) *http.Transport {
 	}
 }
 
-// host encodes the node of an endpoint as a host name, so that http.Transport keeps connections by
-// node and address.
+// host encodes the node's name and address as a host name, so that http.Transport pools connections
+// by both.
 func (e endpoint) host() string {
 	return "n" + hex.EncodeToString([]byte(e.node)) + ".a" + hex.EncodeToString([]byte(e.address))
 }
@@ -49,18 +51,19 @@ func decodeHost(hostPort string) (endpoint, error) {
 	host, _, _ := strings.Cut(hostPort, ":")
 	parts := strings.Split(host, ".")
 	if len(parts) != 2 || !strings.HasPrefix(parts[0], "n") || !strings.HasPrefix(parts[1], "a") {
-		return endpoint{}, fmt.Errorf("host %q is no peer endpoint", hostPort)
+		return endpoint{}, fmt.Errorf("host %q is not a peer endpoint", hostPort)
 	}
 	node, err1 := hex.DecodeString(parts[0][1:])
 	address, err2 := hex.DecodeString(parts[1][1:])
 	if err := errors.Join(err1, err2); err != nil {
-		return endpoint{}, fmt.Errorf("host %q is no peer endpoint: %w", hostPort, err)
+		return endpoint{}, fmt.Errorf("host %q is not a peer endpoint: %w", hostPort, err)
 	}
 	return endpoint{node: string(node), address: string(address)}, nil
 }
 
-// pool is a set of up to maxConnections connections to each node. Replies that last as long as a
-// client wants have pools of their own, so that they leave connections for all other requests.
+// pool identifies a set of up to maxConnections connections to each node. Listings, backups and
+// watches can occupy a connection for as long as a client likes. They have separate pools, so that
+// they cannot use up the connections for ordinary requests.
 type pool int
 
 const (

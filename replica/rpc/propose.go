@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Propose has two paths, so that metrics can tell its uses apart. The body is a log entry with one
-// command. The query "waits" stands for kv.WaitForLocks.
+// Propose uses two paths, so that the metrics can distinguish transactions from deletes by prefix.
+// The body is a log entry with one command. The query parameter "waits" selects kv.WaitForLocks.
 const (
 	pathTransaction  = "/v1/shard/transaction"
 	pathDeletePrefix = "/v1/shard/delete-prefix"
@@ -21,7 +21,7 @@ const (
 
 type proposeReply struct {
 	kv.Applied
-	LastKey []byte `json:",omitempty"` // of the result: a JSON string cannot hold all bytes
+	LastKey []byte `json:",omitempty"` // Result.LastKey as bytes, because a JSON string cannot hold arbitrary bytes
 }
 
 func (c replicaClient) Propose(ctx context.Context, command store.Command, locks kv.LockPolicy) (kv.Applied, error) {
@@ -44,7 +44,8 @@ func (c replicaClient) Propose(ctx context.Context, command store.Command, locks
 	return reply.Applied, nil
 }
 
-// resultsFit reports whether the results of another node can be matched with the command.
+// resultsFit reports whether the number of results that another node has returned is consistent
+// with the command.
 func resultsFit(c *store.Command, results *store.TransactionResult) bool {
 	t := c.Transaction
 	if c.Kind == store.CommandFinish {
@@ -76,12 +77,13 @@ func (s *replicaServer) servePropose(w http.ResponseWriter, req *http.Request) e
 	return httpio.ReplyJSON(w, proposeReply{applied, []byte(applied.Result.LastKey)}, err)
 }
 
-// decodeProposal accepts only what every state machine can decode: a bad log entry would stop all
-// replicas. Other kinds of commands have calls with checks of their own.
+// decodeProposal decodes a step of a transaction or a delete by prefix. It accepts only what every
+// state machine can decode, because a bad log entry would stop all replicas. Other kinds of
+// commands have their own calls, with their own checks.
 func decodeProposal(body []byte) (store.Command, error) {
 	entry, err := store.DecodeEntry(body)
 	if err != nil || len(entry.Commands) != 1 {
-		return store.Command{}, wire.Invalid("the body is no log entry with one command: %v", err)
+		return store.Command{}, wire.Invalid("the body is not a log entry with one command: %v", err)
 	}
 	c := entry.Commands[0]
 	switch d := c.Deletion; {

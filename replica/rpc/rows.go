@@ -42,7 +42,8 @@ func (c replicaClient) Recheck(ctx context.Context, query kv.Recheck) (kv.Rechec
 	return callJSON[kv.Rechecked](ctx, c.endpoint, http.MethodPost, pathRecheck, query)
 }
 
-// boundedPrefix cuts a prefix that matches no key, and may not fit into a request.
+// boundedPrefix truncates a prefix that is longer than any key, so that it fits into a request. The
+// result is still too long to match any key.
 func boundedPrefix(prefix []byte) []byte { return prefix[:min(len(prefix), wire.MaxKeyBytes+1)] }
 
 func (c replicaClient) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpHeader, error) {
@@ -69,7 +70,7 @@ func handleRows[Query, Header any](s *replicaServer, path, operation string, ope
 		}
 		defer rows.Close()
 		if stream := httpio.NewStream(w); stream.Line(header) == nil {
-			_ = stream.End(stream.Rows(rows)) // an error: the other node has all it wanted, or is gone
+			_ = stream.End(stream.Rows(rows)) // an error means that the other node has read enough or has disconnected
 		}
 		return nil
 	})

@@ -25,7 +25,7 @@ type ServerConfig struct {
 
 	MaxValueBytes  int64
 	RequestTimeout time.Duration
-	MaxRequests    int64          // in flight at each replica; more are refused
+	MaxRequests    int64          // the limit of requests in flight per replica; further requests are refused
 	Budget         *budget.Budget // for the bodies of requests
 	Registerer     prometheus.Registerer
 }
@@ -45,15 +45,15 @@ func NewServer(cfg ServerConfig) *Server {
 	return &Server{cfg: cfg, node: nodeRoutes(cfg), replicas: map[wire.Shard]*replicaServer{}}
 }
 
-// Add serves a replica. The server must have none of its shard.
+// Add starts serving a replica. The server must not already serve a replica of the same shard.
 func (s *Server) Add(local kv.Target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replicas[local.Shard] = newReplicaServer(local, s.cfg)
 }
 
-// Remove stops serving the replica of a shard, and removes its metrics. Calls in flight go on, but
-// key streams take no more requests.
+// Remove stops serving the replica of a shard, and unregisters its metrics. Calls in flight
+// continue, but open key streams refuse further requests.
 func (s *Server) Remove(shard wire.Shard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	shard, err := strconv.ParseUint(named[0], 10, 32)
 	if err != nil {
-		httpio.Fail(w, wire.Invalid("%s: %s is no number of a shard", wire.HeaderShard, kv.Quote(named[0])))
+		httpio.Fail(w, wire.Invalid("%s: %s is not a shard number", wire.HeaderShard, kv.Quote(named[0])))
 		return
 	}
 	s.mu.RLock()
@@ -95,7 +95,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	served.mux.ServeHTTP(w, req)
 }
 
-// newMux returns a router whose own refusals say that nothing was applied.
+// newMux returns an HTTP router that answers unknown paths and methods with errors whose outcome is
+// "not applied".
 func newMux() *mux.Router {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
 	refuse := func(code wire.Code) http.HandlerFunc {
@@ -126,7 +127,7 @@ func newReplicaServer(local kv.Target, cfg ServerConfig) *replicaServer {
 		cfg: cfg, limiter: httpio.NewLimiter(cfg.MaxRequests), mux: newMux(),
 	}
 	s.metrics = newMetrics(prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(s.shard)}, cfg.Registerer), s.limiter)
-	s.keyRoutes() // first: mux tries the routes in order
+	s.keyRoutes() // register the busiest routes first, because mux tries the routes in order
 	s.adminRoutes()
 	s.proposeRoutes()
 	s.operationsRoute()
@@ -136,8 +137,9 @@ func newReplicaServer(local kv.Target, cfg ServerConfig) *replicaServer {
 	return s
 }
 
-// handle adds a route whose calls are limited, and counted under the label operation. An error of
-// serve is sent as the reply, so serve returns nil once it has begun one.
+// handle adds a route whose calls count against the request limit, and appear in the metrics under
+// the label operation. If serve returns an error, that error is sent as the reply. So serve must
+// return nil once it has begun to write a reply.
 func (s *replicaServer) handle(method, path, operation string, serve func(http.ResponseWriter, *http.Request) error) {
 	s.mux.Path(path).Methods(method).HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		start := time.Now()
@@ -161,7 +163,7 @@ func (s *replicaServer) finish(w http.ResponseWriter, operation string, start ti
 	httpio.Fail(w, failed)
 }
 
-// bounded is the request's context with the request timeout.
+// bounded returns the request's context, limited by the request timeout.
 func (s *replicaServer) bounded(req *http.Request) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(req.Context(), s.cfg.RequestTimeout)
 }

@@ -18,8 +18,8 @@ import (
 const (
 	// streamOpenTimeout bounds the time until the reply to a new stream begins.
 	streamOpenTimeout = 3 * dialTimeout
-	// streamSuspectAfter is how long requests may wait without any reply before later ones get a
-	// new stream.
+	// streamSuspectAfter is how long the requests in a stream may wait without any reply before new
+	// requests are sent through a new stream.
 	streamSuspectAfter = time.Second
 )
 
@@ -32,31 +32,31 @@ var (
 type streamedRequest struct {
 	request *kv.Request
 	isRead  bool
-	sent    bool // a byte of it may have left this node
+	sent    bool // some byte of the request may have left this node
 	ended   bool
 	done    chan struct{} // closed when result is set
 	result  kv.Result
 }
 
-// keyStream is one call of pathStream. It is the body of that call: Read gives the requests, but
-// only after the reply has begun.
+// keyStream is the client end of one call of pathStream. It also serves as the request body of that
+// call: Read returns the encoded requests, but only after the server's reply has begun.
 type keyStream struct {
 	to     endpoint
 	ctx    context.Context // ends with the stream
 	cancel context.CancelCauseFunc
-	wake   chan struct{} // has a token when Read may have something to send
-	frames []byte        // Read's own: those of sent requests
-	read   int           // so many bytes of frames were read
+	wake   chan struct{} // holds a value when Read may have something to send
+	frames []byte        // the encoded requests that are being sent; used only by Read
+	read   int           // how many bytes of frames Read has already returned
 
 	mu struct {
 		sync.Mutex
 		unsent     []*streamedRequest
 		unanswered map[uint64]*streamedRequest // by id
 		nextID     uint64
-		waiters    int       // those of both that have not ended
-		progress   time.Time // of the last result, or of a request that came when none waited
+		waiters    int       // how many requests in unsent and unanswered still have a waiting client
+		progress   time.Time // when the last result arrived, or when a request was added while none was waiting
 		accepted   bool      // the reply has begun
-		retired    bool      // it takes no more requests, and ends with its last waiter
+		retired    bool      // the stream accepts no more requests, and ends when its last waiter is gone
 	}
 }
 
@@ -68,8 +68,9 @@ func newKeyStream(to endpoint, first *streamedRequest) *keyStream {
 	return s
 }
 
-// add reports whether the stream has taken the request. One whose replica has not replied for
-// streamSuspectAfter takes none: its connection may be lost, and each write would be unknown.
+// add queues a request, and reports whether the stream has accepted it. A stream that has waited
+// for a reply for longer than streamSuspectAfter accepts no more requests. Its connection may be
+// dead, and every write sent into it would end with an unknown outcome.
 func (s *keyStream) add(w *streamedRequest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,7 +98,8 @@ func (s *keyStream) signal() {
 	}
 }
 
-// end wakes the client of a request, unless it has given up. The caller holds mu.
+// end sets the result of a request and wakes its client. It does nothing if the request has already
+// ended, for example because its client gave up. The caller holds mu.
 func (s *keyStream) end(w *streamedRequest, result kv.Result) {
 	if w.ended {
 		return
@@ -109,8 +111,9 @@ func (s *keyStream) end(w *streamedRequest, result kv.Result) {
 	}
 }
 
-// abandon ends a request whose client waits no more. With the last client the stream ends, too:
-// only clients count against the limits of the router.
+// abandon ends a request whose client has stopped waiting. If that was the last waiting client, the
+// stream ends too. The router's limits count only waiting clients, so they would not bound the
+// resources of a stream without clients.
 func (s *keyStream) abandon(w *streamedRequest, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +139,7 @@ func (s *keyStream) Read(p []byte) (int, error) {
 		case <-s.ctx.Done():
 			return 0, context.Cause(s.ctx)
 		}
-		runtime.Gosched() // under load more requests are just about to come
+		runtime.Gosched() // yield first, because under load more requests are about to arrive and can share the packet
 		s.encodeUnsent(len(p))
 	}
 	n := copy(p, s.frames[s.read:])
@@ -144,7 +147,8 @@ func (s *keyStream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// encodeUnsent makes the frames of requests until they have so many bytes.
+// encodeUnsent encodes waiting requests into frames until it has produced at least the given number
+// of bytes, or no request is left.
 func (s *keyStream) encodeUnsent(bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,7 +179,7 @@ func (s *keyStream) run(open streamOpener) {
 	s.fail(err)
 }
 
-// receive gives each result to its request, until the reply fails.
+// receive delivers each result to its request, until reading the reply fails.
 func (s *keyStream) receive(results *bufio.Reader) error {
 	s.mu.Lock()
 	s.mu.accepted = true
@@ -219,13 +223,15 @@ func (s *keyStream) answer(id uint64, result kv.Result) error {
 	}
 	delete(s.mu.unanswered, id)
 	s.mu.progress = time.Now()
-	// The node may have a new replica of the shard, which only a new stream reaches.
+	// If the replica is closing or was removed, retire the stream. The node may get a new replica
+	// of the shard, which only a new stream would reach.
 	s.mu.retired = s.mu.retired || isRefusal(result.Err, wire.CodeDraining)
 	s.end(w, result)
 	return nil
 }
 
-// fail ends the stream. Its sent writes are unknown, and the others are not applied.
+// fail ends the stream and all its requests. The outcome of writes that were sent is unknown;
+// writes that were not sent are not applied.
 func (s *keyStream) fail(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,16 +12,19 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// pathStream is the key stream: one long call for the small reads and writes of all clients,
-// because a call costs more than the request that it carries. Its reply begins at once. The rules
-// are in README.md.
+// pathStream is the path of the key stream: a single long-running call that carries the small reads
+// and writes of all clients to one replica. It exists because an HTTP call costs more than the
+// small request that it would carry. The server begins its reply immediately. README.md states the
+// rules.
 const pathStream = "/v1/shard/key-stream"
 
 const (
-	// streamIdle is how long a router keeps a stream without requests. A replica waits longer: a
-	// write that is on its way when it closes the stream would be unknown.
+	// streamIdle is how long a router keeps an unused stream open. The replica waits longer before
+	// it closes the stream, because a write that is on its way at that moment would have an unknown
+	// outcome.
 	streamIdle = 10 * time.Second
-	// maxPending writes of a stream wait for the log at most. The next requests are not read yet.
+	// maxPending limits how many writes of a stream may wait for the log. At that limit, the server
+	// stops reading further requests.
 	maxPending = 4096
 	// maxStreamedBytes bounds the value and the conditions, so that a request does not delay the
 	// others.
@@ -45,7 +48,7 @@ func isRefusal(err error, code wire.Code) bool {
 	return ok && refusal.Code == code
 }
 
-// keyStreams has a node's streams to the replicas of others.
+// keyStreams holds this node's key streams to replicas on other nodes.
 type keyStreams struct {
 	open streamOpener
 
@@ -56,7 +59,8 @@ type keyStreams struct {
 // streamOpener is the type of endpoint.openStream.
 type streamOpener func(to endpoint, ctx context.Context, path string, body io.Reader) (io.Reader, error)
 
-// execute sends a request at most once.
+// execute sends a request through a key stream and waits for the result. It never sends the request
+// more than once.
 func (s *keyStreams) execute(ctx context.Context, to endpoint, req *kv.Request) (kv.Reply, error) {
 	if err := ctx.Err(); err != nil {
 		return kv.Reply{}, to.unsent(err)
@@ -102,7 +106,7 @@ func (s *keyStreams) add(to endpoint, w *streamedRequest) *keyStream {
 	return stream
 }
 
-// close lets each stream end with its last client.
+// close retires all streams, so that each ends when its last request has ended.
 func (s *keyStreams) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,12 +16,12 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// servedStream is one call of pathStream at the replica's node.
+// servedStream is the server end of one call of pathStream.
 type servedStream struct {
 	server  *replicaServer
 	control *http.ResponseController
 	running sync.WaitGroup
-	// a goroutine is about to flush: see flushTogether
+	// willFlush is true while a goroutine is about to flush: see flushTogether.
 	willFlush atomic.Bool
 
 	mu    sync.Mutex
@@ -36,7 +36,8 @@ type servedRequest struct {
 	pending kv.PendingWrite
 }
 
-// serveStream starts the requests of a stream. A second goroutine sends the replies to writes.
+// serveStream reads the requests of a stream and starts each of them. A second goroutine waits for
+// the writes and sends their replies.
 func (s *replicaServer) serveStream(w http.ResponseWriter, req *http.Request) {
 	stream := &servedStream{server: s, control: http.NewResponseController(w), out: w}
 	if err := stream.control.EnableFullDuplex(); err != nil {
@@ -53,11 +54,11 @@ func (s *replicaServer) serveStream(w http.ResponseWriter, req *http.Request) {
 	for extended := (time.Time{}); ; {
 		if time.Since(extended) > time.Second {
 			extended = time.Now()
-			_ = stream.control.SetReadDeadline(extended.Add(2*streamIdle + s.cfg.RequestTimeout)) // else the read fails
+			_ = stream.control.SetReadDeadline(extended.Add(2*streamIdle + s.cfg.RequestTimeout)) // without this, the HTTP server's read deadline would end the stream
 		}
 		content, err := frames.next()
 		if err != nil {
-			return // the router takes all writes without a reply as unknown
+			return // the router treats the outcome of all unanswered writes as unknown
 		}
 		stream.start(req.Context(), bytes.Clone(content), pending)
 	}
@@ -71,7 +72,7 @@ func (s *servedStream) start(ctx context.Context, content []byte, pending chan<-
 	case err != nil:
 	case w.request.Operation == kv.Head:
 		err = wire.Invalid("the key stream takes no HEAD")
-	case s.server.isRemoved.Load(): // it would answer stale reads for as long as the stream lasts
+	case s.server.isRemoved.Load(): // otherwise a removed replica would keep answering stale reads for as long as the stream lasts
 		err = wire.Errorf(wire.CodeDraining, "the replica of shard %d was removed from this node: ask another node", s.server.shard)
 	}
 	if err != nil {
@@ -88,8 +89,9 @@ func (s *servedStream) start(ctx context.Context, content []byte, pending chan<-
 	pending <- w
 }
 
-// awaitWrites sends what it has before it waits, so that the replies for one log entry share a
-// packet. If the connection fails, ctx ends.
+// awaitWrites waits for the pending writes in order, and sends their replies. It flushes only when
+// it is about to block, so the replies for one log entry share a packet. ctx ends if the connection
+// fails.
 func (s *servedStream) awaitWrites(ctx context.Context, pending <-chan *servedRequest) {
 	for w := range pending {
 		bounded, cancel := ctx, func() {}
@@ -109,8 +111,9 @@ func (s *servedStream) awaitWrites(ctx context.Context, pending <-chan *servedRe
 	}
 }
 
-// executeAside gives a goroutine to a read, or to a write that has to wait for a lock or a read, so
-// that it delays no other. It counts against the limits as a call of its own would.
+// executeAside executes a request in a separate goroutine, so that it does not delay the other
+// requests of the stream. It is used for reads, and for writes that must wait for a lock or a read.
+// The request counts against the server's limits as if it were a separate call.
 func (s *servedStream) executeAside(ctx context.Context, w *servedRequest) {
 	if err := s.server.limiter.Enter(); err != nil {
 		s.refuse(w, err)
@@ -139,7 +142,9 @@ func (s *servedStream) write(ctx context.Context, w *servedRequest) (kv.Reply, e
 	return s.server.replica.Execute(ctx, &w.request)
 }
 
-// read ends when the router waits no more. That needs no deadline in ctx, which would cost a timer.
+// read executes a read, which gives up at the same time as the router does. It passes the time
+// limit as AttemptTimeout rather than as a deadline in ctx, because a context deadline would cost a
+// timer for every read.
 func (s *servedStream) read(ctx context.Context, w *servedRequest) (kv.Reply, error) {
 	if limit, asked := s.server.cfg.RequestTimeout, &w.request.AttemptTimeout; *asked <= 0 || *asked > limit {
 		*asked = limit
@@ -169,7 +174,7 @@ func (s *servedStream) send(w *servedRequest, reply *kv.Reply, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.frame = append(appendReply(s.frame[:0], w.id, reply, err), reply.Value...)
-	_, _ = s.out.Write(s.frame) // serveStream notices a broken connection
+	_, _ = s.out.Write(s.frame) // the error can be ignored, because serveStream notices a broken connection
 }
 
 func (s *servedStream) flush() {
@@ -178,8 +183,9 @@ func (s *servedStream) flush() {
 	_ = s.control.Flush()
 }
 
-// flushTogether lets the other goroutines send their replies first. The reads of one ReadIndex
-// round end at the same moment, and so share a packet.
+// flushTogether flushes after yielding, so that other goroutines can add their replies first. All
+// reads of one ReadIndex round finish at the same moment, and this lets their replies share a
+// packet.
 func (s *servedStream) flushTogether() {
 	if s.willFlush.Swap(true) {
 		return

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// pathWatch takes a kv.ShardWatch. The reply has kv.Subscription.Start on its first line, and then
-// one kv.WatchUpdate on each.
+// pathWatch takes a kv.ShardWatch. The first line of the reply is the revision from
+// kv.Subscription.Start, and each further line is a kv.WatchUpdate.
 const pathWatch = "/v1/shard/watch"
 
 func (s *replicaServer) serveWatch(w http.ResponseWriter, req *http.Request) {
@@ -33,7 +33,8 @@ func (s *replicaServer) serveWatch(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// beginWatch is the only part of a watch that counts as a request in flight.
+// beginWatch starts a watch. A watch counts against the limit of requests in flight only during
+// this call.
 func (s *replicaServer) beginWatch(w http.ResponseWriter, req *http.Request, held *budget.Holder, queue *kv.WatchQueue) (kv.Subscription, error) {
 	if err := s.limiter.Enter(); err != nil {
 		return nil, err
@@ -94,7 +95,8 @@ func (c replicaClient) Watch(ctx context.Context, query kv.ShardWatch, queue *kv
 	return s, nil
 }
 
-// receiveUpdates reads until the stream ends, which is an error for the watcher.
+// receiveUpdates copies updates from the stream to the queue until the stream ends. The watcher
+// receives the end of the stream as an error.
 func receiveUpdates(stream *lineStream, queue *kv.WatchQueue) {
 	for {
 		var update kv.WatchUpdate
@@ -121,7 +123,8 @@ type remoteSubscription struct {
 
 func (s *remoteSubscription) Start() store.Revision { return s.start }
 
-// RequestPosition does nothing, as sendUpdates requests positions by itself.
+// RequestPosition does nothing, because sendUpdates on the other node requests positions
+// periodically.
 func (s *remoteSubscription) RequestPosition() {}
 
 func (s *remoteSubscription) Close() {
@@ -129,14 +132,16 @@ func (s *remoteSubscription) Close() {
 	s.reading.Wait()
 }
 
-// remoteWatches counts the watches at each other node. One that finds no connection must not wait
-// for it, as watches may never end.
+// remoteWatches counts this node's watches at each other node. When all connections to a node are
+// in use, a new watch is refused instead of waiting for a connection, because the existing watches
+// may never end.
 type remoteWatches struct {
 	mu     sync.Mutex
 	byNode map[string]int // guarded by mu
 }
 
-// enter reports whether there is a connection for one more watch. Then leave must follow.
+// enter reserves a connection for one more watch, and reports whether one was available. If so, the
+// caller must call leave later.
 func (w *remoteWatches) enter(node string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 )
 
-// The backends whose servers the router fills in. Both have the same servers, made by
-// server-template without an address.
+// These are the HAProxy backends whose servers this package manages. Both have the same server
+// names, which the server-template directive creates without addresses.
 const (
 	readBackend  = "reads"
 	writeBackend = "writes"
@@ -26,11 +26,11 @@ func backends() []string { return []string{readBackend, writeBackend} }
 // server is what HAProxy says of one server of a backend.
 type server struct {
 	address  netip.AddrPort
-	off      bool // in maintenance: it has no node
+	off      bool // in maintenance mode, which means that no node is assigned to it
 	draining bool // it gets no new requests
 }
 
-// state is what one look at HAProxy shows.
+// state is HAProxy's servers and slot map, as read by Socket.look.
 type state struct {
 	names    []string                     // of the servers, in HAProxy's order
 	backends map[string]map[string]server // by backend and name
@@ -74,8 +74,8 @@ func (s Socket) look(ctx context.Context, mapName string) (state, error) {
 	return st, nil
 }
 
-// assign chooses a server for each address: the one that has it already, or else one that has no
-// node.
+// assign chooses a server for each address: the server that already has that address, or else an
+// unused server.
 func (st state) assign(addresses []netip.AddrPort) (serverOf map[netip.AddrPort]string, err error) {
 	serverOf = map[netip.AddrPort]string{}
 	taken := map[string]bool{}
@@ -112,8 +112,9 @@ func (st state) fill(wanted map[string]netip.AddrPort) (commands []string) {
 	return commands
 }
 
-// empty returns the commands that take away the servers of nodes that have left. They get no new
-// requests at first, and go into maintenance, which may end requests, at the next look.
+// empty returns the commands that retire the servers of nodes that have left. A server is first
+// drained, so that it gets no new requests. Only in the next round is it put into maintenance mode,
+// because that may abort requests in progress.
 func (st state) empty(wanted map[string]netip.AddrPort) (commands []string) {
 	for _, name := range st.names {
 		_, used := wanted[name]
@@ -133,8 +134,9 @@ func (st state) empty(wanted map[string]netip.AddrPort) (commands []string) {
 
 const resolveTimeout = time.Second
 
-// resolve updates the address at which HAProxy reaches each node of the table. A node that comes
-// back may have another one. While a name can't be resolved, the last address counts.
+// resolve looks up the IP address at which HAProxy reaches each node of the table. This is repeated
+// because a restarted node may have a different address. If a name cannot be resolved, its last
+// known address is kept.
 func (s *Sync) resolve(ctx context.Context, table wire.Table) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
@@ -182,7 +184,7 @@ func resolveAddress(ctx context.Context, hostPort string) netip.AddrPort {
 	if err != nil || len(found) == 0 {
 		return netip.AddrPort{}
 	}
-	slices.SortFunc(found, func(a, b string) int { // IPv4 first, and always the same one
+	slices.SortFunc(found, func(a, b string) int { // prefer IPv4, and make the choice deterministic
 		if six := strings.Count(a, ":") - strings.Count(b, ":"); six != 0 {
 			return six
 		}

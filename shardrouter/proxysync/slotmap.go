@@ -12,12 +12,15 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// rows are the lines of the slot map. "97 s1:42" says that slot 97 belongs to shard 1 since epoch
-// 42; both stand in one row, so that one look-up gives an answer that belongs together. Then come
-// HAProxy's servers of each shard: "s1/leader server2", "s1/replicas 3" (their number), and
-// "s1/0 server1" and so on: those in the zone, or else all voters. Nodes without a server are left
-// out: others forward to them. The last row, "cluster ID", makes nodes of other clusters
-// refuse HAProxy's requests and checks.
+// rows returns the lines of the slot map. They have these forms:
+//   - "97 s1:42" says that slot 97 belongs to shard 1 in epoch 42. Shard and epoch are in one row,
+//     so that a single lookup returns a consistent pair.
+//   - "s1/leader server2" names the HAProxy server of the leader of shard 1.
+//   - "s1/0 server1", "s1/1 server3" and so on name the servers for reads of shard 1: its replicas
+//     in zone, or all its voters if it has none there. "s1/replicas 3" gives their number. Nodes
+//     without an HAProxy server are omitted; other nodes forward requests to them.
+//   - "cluster ID", the last row, makes nodes of other clusters refuse HAProxy's requests and
+//     health checks.
 func rows(table wire.Table, zone string, leaders map[wire.Shard]string, serverOf map[string]string) []string {
 	lines := make([]string, len(table.Slots))
 	for slot, shard := range table.Slots {
@@ -57,9 +60,10 @@ func rows(table wire.Table, zone string, leaders map[wire.Shard]string, serverOf
 // blockSize is the number of buckets that share a row. haproxy.cfg has the same number.
 const blockSize = 16
 
-// appendDivision appends the rows of divided slots, whose own rows name the division instead of a
-// shard: "101 d0:42". "d0/block5 s1" says that the buckets 80 to 95 belong to shard 1, and
-// "d0/93 s4" is an exception. A row for each bucket would make the map ten times as long.
+// appendDivision appends the rows that describe a division of slots among shards. The row of a
+// divided slot names the division instead of a shard, as in "101 d0:42". Then "d0/block5 s1" says
+// that buckets 80 to 95 belong to shard 1, and "d0/93 s4" overrides that for bucket 93. A row for
+// each bucket would make the map ten times as long.
 func appendDivision(lines []string, name string, division *wire.Division) []string {
 	for bucket := range 256 {
 		shard, ofBlock := division.ShardOf(uint8(bucket)), division.ShardOf(uint8(bucket-bucket%blockSize))
@@ -77,8 +81,8 @@ func leaderKey(shard wire.Shard) string { return fmt.Sprintf("s%d/leader", shard
 // maxPayload stays below the 16 kB that HAProxy takes in one command.
 const maxPayload = 8 << 10
 
-// swap puts new rows into HAProxy's map. They are prepared aside and committed at once: no request
-// sees a mixture.
+// swap replaces the rows of HAProxy's map. It builds a new version of the map and commits it
+// atomically, so no request sees a mixture of old and new rows.
 func (s Socket) swap(ctx context.Context, name string, lines []string) error {
 	reply, err := s.Run(ctx, "prepare map "+name, "")
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 )
 
-// Socket is HAProxy's admin socket: the path of a socket of this machine, or host:port. Whoever
-// reaches it controls HAProxy.
+// Socket is the address of HAProxy's admin socket: the path of a Unix socket, or host:port. Anyone
+// who can connect to it controls HAProxy.
 type Socket string
 
 const (
@@ -19,7 +19,7 @@ const (
 	maxSocketReply = 1 << 20
 )
 
-// address is what network.Dial takes.
+// address returns the socket's address in the form that network.Dial expects.
 func (s Socket) address() string {
 	if strings.Contains(string(s), "/") {
 		return "unix:" + strings.TrimPrefix(string(s), "unix:")

@@ -32,7 +32,8 @@ type Leaders interface {
 type Config struct {
 	Socket Socket
 	Zone   string // HAProxy sends reads to the replicas there, if a shard has any; "": to all voters
-	// how often HAProxy is checked for restarts and for changes by others; default 1 s
+	// Every is how often HAProxy is checked for restarts and for changes made by others. The
+	// default is 1 s.
 	Every      time.Duration
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -47,10 +48,10 @@ type Sync struct {
 
 	mu        sync.Mutex // held while talking to HAProxy; guards the fields below
 	leaders   map[wire.Shard]string
-	addresses map[string]netip.AddrPort // of the nodes' APIs, by names of nodes
-	mapName   string                    // as HAProxy knew it when last looked at
-	serverOf  map[string]string         // HAProxy's servers at that time, by the same names
-	lastError string                    // logged when it changes, not each second
+	addresses map[string]netip.AddrPort // the API address of each node, by node name
+	mapName   string                    // HAProxy's name for the slot map, as of the last check
+	serverOf  map[string]string         // the HAProxy server of each node, by node name, as of the last check
+	lastError string                    // kept so that an error is logged once, not at every check
 }
 
 // New makes a Sync.
@@ -103,12 +104,13 @@ func (s *Sync) lead(ctx context.Context, l shardrouter.Leader) {
 	}
 	if err == nil {
 		s.metrics.pushes.Inc()
-		s.cfg.Logger.Info("HAProxy knows a new leader", "shard", l.Shard, "leader", l.Node, "term", l.Term, "took", time.Since(start))
+		s.cfg.Logger.Info("told HAProxy about a new leader", "shard", l.Shard, "leader", l.Node, "term", l.Term, "took", time.Since(start))
 	}
 	s.note(ctx, err)
 }
 
-// setLeader changes a single row of the map: the quickest way while writes wait. mu must be held.
+// setLeader changes only the leader's row of the map. That is faster than replacing the map, which
+// matters because writes are waiting for the new leader. The caller must hold s.mu.
 func (s *Sync) setLeader(ctx context.Context, l shardrouter.Leader) error {
 	server := s.serverOf[l.Node]
 	if server == "" {
@@ -129,7 +131,7 @@ func (s *Sync) follow(ctx context.Context, table wire.Table) error {
 	if err != nil {
 		return err
 	}
-	// A node that was renamed has two names for a moment.
+	// Addresses may repeat, because a renamed node briefly appears under two names.
 	addresses := slices.SortedFunc(maps.Values(s.addresses), netip.AddrPort.Compare)
 	assigned, tooMany := seen.assign(slices.Compact(addresses))
 	wanted, serverOf := map[string]netip.AddrPort{}, map[string]string{}
@@ -152,8 +154,8 @@ func (s *Sync) follow(ctx context.Context, table wire.Table) error {
 	return errors.Join(tooMany, s.change(ctx, seen.empty(wanted)))
 }
 
-// fill gives servers their addresses. HAProxy replies to these commands even if they succeed, so
-// another look shows whether they did.
+// fill assigns addresses to servers. HAProxy prints a reply to these commands even when they
+// succeed, so fill reads the state again to verify them.
 func (s *Sync) fill(ctx context.Context, mapName string, seen state, wanted map[string]netip.AddrPort) error {
 	commands := seen.fill(wanted)
 	if len(commands) == 0 {
@@ -179,12 +181,13 @@ func (s *Sync) change(ctx context.Context, commands []string) error {
 		if _, err := s.cfg.Socket.Run(ctx, strings.Join(some, ";"), ""); err != nil {
 			return err
 		}
-		s.cfg.Logger.Info("HAProxy's servers change", "commands", strings.Join(some, ";"))
+		s.cfg.Logger.Info("changed HAProxy's servers", "commands", strings.Join(some, ";"))
 	}
 	return nil
 }
 
-// note updates the metrics, and logs an error when it is new and when it is over.
+// note updates the metrics. It logs an error when it first occurs, and logs again when it has
+// cleared.
 func (s *Sync) note(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -219,7 +222,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	m := &metrics{
 		swaps:    prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_map_swaps_total", Help: "Times that HAProxy's slot map was replaced."}),
 		pushes:   prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_leader_pushes_total", Help: "Times that HAProxy was told who leads a shard."}),
-		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_failures_total", Help: "Times that HAProxy could not be told or looked at."}),
+		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_failures_total", Help: "Times that reading or updating the state of HAProxy failed."}),
 		inStep:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "kvorum_haproxy_in_step", Help: "1 if HAProxy had the cluster's slot map and leaders when last looked at."}),
 	}
 	if registerer != nil {

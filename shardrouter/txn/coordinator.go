@@ -17,9 +17,11 @@ type Shards interface {
 	Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error
 	// Read calls try at any replica, and at the next one if that replica does not answer.
 	Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error
-	// FollowMoves calls try again, with a newer slot table, while it finds that a slot has moved.
+	// FollowMoves calls try, and calls it again with a newer slot table for as long as it fails
+	// because keys have moved.
 	FollowMoves(ctx context.Context, try func() error) error
-	// AtKey is FollowMoves for the shard of one key.
+	// AtKey calls try with the shard that owns key, and again with the new owner if the key has
+	// moved.
 	AtKey(ctx context.Context, key []byte, try func(shard wire.Shard) error) error
 }
 
@@ -53,7 +55,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Bounds of the mean pause after a conflict.
+// The mean pause after a conflict starts at firstPause and doubles up to lastPause.
 const (
 	firstPause = 2 * time.Millisecond
 	lastPause  = 20 * time.Millisecond
@@ -68,7 +70,8 @@ func (c *Coordinator) Transact(ctx context.Context, request *kv.Transaction) (re
 	if len(c.steps.dir.Routing().Table.Slots) == 0 {
 		return reply, kv.ErrNoTable
 	}
-	// It goes on if the client disconnects: others wait for the keys.
+	// The transaction continues even if the client disconnects, because other requests may be
+	// waiting for its locks.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout)
 	defer cancel()
 	t := newTransaction(c.steps, c.forgetter, request)
@@ -79,7 +82,7 @@ func (c *Coordinator) Transact(ctx context.Context, request *kv.Transaction) (re
 			if err == nil || wire.AsError(err).Code != wire.CodeTransactionConflict {
 				return err
 			}
-			await.Sleep(ctx, pause/2+rand.N(pause)) // random, so that two do not meet again and again
+			await.Sleep(ctx, pause/2+rand.N(pause)) // jitter, so that two transactions do not keep colliding
 			if ctx.Err() != nil || !time.Now().Before(until) {
 				return err
 			}

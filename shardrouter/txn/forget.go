@@ -9,7 +9,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// forgetter removes the decisions of finished transactions, so that no client waits for that.
+// forgetter removes the decisions of finished transactions in the background, so that clients need
+// not wait for the removal.
 type forgetter struct {
 	steps    *steps
 	timeout  time.Duration // of a removal
@@ -22,15 +23,17 @@ type finishedTransaction struct {
 	primary []byte
 }
 
-// maxFinished bounds the transactions that wait in a forgetter. The decisions of others are
-// removed later, by repairLoop.
+// maxFinished is the capacity of a forgetter's queue. Decisions that do not fit are removed later,
+// by repairLoop.
 const maxFinished = 1024
 
-// forgetDelay lets the removals of many decisions share a log entry. It is far below
-// abandonedAge.
+// forgetDelay is how long the forgetter collects transactions, so that the removals of many
+// decisions share a log entry. It is far below abandonedAge, so repairLoop does not duplicate the
+// work.
 const forgetDelay = 100 * time.Millisecond
 
-// add never blocks.
+// add queues the removal of a decision. It never blocks: if the queue is full, it leaves the
+// decision to repairLoop.
 func (f *forgetter) add(id store.TransactionID, primary []byte) {
 	select {
 	case f.finished <- finishedTransaction{id, primary}:
@@ -38,17 +41,18 @@ func (f *forgetter) add(id store.TransactionID, primary []byte) {
 	}
 }
 
-// run removes as many decisions at once as wait.
+// run removes the queued decisions until ctx ends. Each round removes all queued decisions
+// concurrently.
 func (f *forgetter) run(ctx context.Context) {
 	for {
 		select {
 		case first := <-f.finished:
-			if len(f.finished) < maxFinished/8 { // else they come fast enough
+			if len(f.finished) < maxFinished/8 { // with a longer queue, the batch is large enough without a delay
 				await.Sleep(ctx, forgetDelay)
 			}
 			var forgetting sync.WaitGroup
 			forgetting.Go(func() { f.forget(ctx, first) })
-			for range len(f.finished) { // nobody else receives
+			for range len(f.finished) { // cannot block, because this is the only receiver
 				t := <-f.finished
 				forgetting.Go(func() { f.forget(ctx, t) })
 			}

@@ -11,14 +11,16 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// commitLastAgent makes an attempt that needs only one log entry in the primary shard: the others
-// lock their keys, and then the primary shard commits. A commit that is refused has changed
-// nothing. Then the primary shard locks its keys, too, and the attempt goes on like any other.
+// commitLastAgent makes an attempt that needs only one log entry in the primary shard: the other
+// shards lock their keys, and then the primary shard commits in a single step. A refused commit has
+// changed nothing. Unless the refusal ends the attempt, the primary shard then locks its keys too,
+// and the attempt continues as an ordinary two-phase commit.
 func (t *transaction) commitLastAgent(ctx context.Context, participants []*participant, deadline uint64) (kv.TransactionReply, error) {
 	primary, others := participants[0], participants[1:]
 	t.lockAtOnce(ctx, others)
-	// If keys are locked, only "prepare" at the primary shard finds out that it was executed
-	// before.
+	// With an idempotency key, this request may repeat a transaction that was already executed. If
+	// keys are locked, only a prepare at the primary shard can find that out, so a conflict must
+	// not end the attempt early.
 	mayBeRepeated := t.request.IdempotencyKey != ""
 	if !mayBeRepeated && slices.ContainsFunc(others, func(p *participant) bool { return p.applied.Result.Code == store.Locked }) {
 		return t.decideAndFinish(ctx, participants, others)
@@ -30,7 +32,7 @@ func (t *transaction) commitLastAgent(ctx context.Context, participants []*parti
 			primary.hasCommitted = true
 			return t.finish(ctx, participants, result.Transaction.Decision), nil
 		case primary.err != nil && wire.AsError(primary.err).Outcome() != wire.NotApplied:
-			return kv.TransactionReply{}, primary.err // whoever meets the locks finds out
+			return kv.TransactionReply{}, primary.err // the outcome is unknown; repairLoop will resolve the locks
 		case primary.endsAttempt(mayBeRepeated):
 			return t.decideAndFinish(ctx, participants, participants)
 		}
@@ -39,14 +41,15 @@ func (t *transaction) commitLastAgent(ctx context.Context, participants []*parti
 	return t.decideAndFinish(ctx, participants, participants)
 }
 
-// endsAttempt reports whether the refusal of a commit ends the attempt. After Aborted it must:
-// the other shards may have given up their locks.
+// endsAttempt reports whether a refused commit ends the attempt, rather than falling back to two
+// phases. Aborted must end it, because the other shards may already have released their locks.
 func (p *participant) endsAttempt(mayBeRepeated bool) bool {
 	return p.err != nil || p.applied.Result.Code == store.Aborted || p.applied.Result.Code == store.Locked && !mayBeRepeated
 }
 
-// commitOf returns what the primary shard needs to commit. That is possible if the others have
-// locked their keys, and can execute both lists.
+// commitOf builds the CommandCommit fields for the primary shard. A commit is possible only if all
+// other shards have locked their keys, could execute both Then and Else, and together stay within
+// the limit on reads.
 func commitOf(primary *participant, others []*participant, deadline uint64) (commit store.Transaction, isPossible bool) {
 	commit = primary.Transaction
 	commit.Decision, commit.Deadline = store.ExecuteThen, deadline
@@ -66,7 +69,7 @@ func commitOf(primary *participant, others []*participant, deadline uint64) (com
 	return commit, read <= store.MaxTransactionReads
 }
 
-// commitDeadlines has the kv.Applied.CommitDeadline of each shard's last reply.
+// commitDeadlines holds the kv.Applied.CommitDeadline from the latest reply of each shard.
 type commitDeadlines struct{ byShard sync.Map }
 
 type commitDeadline struct {
@@ -74,8 +77,8 @@ type commitDeadline struct {
 	learned time.Time
 }
 
-// deadlineUse is how long a deadline is used. An older one is safe, but it may have passed, which
-// would cost an attempt.
+// deadlineUse is how long a commit deadline is used after it was learned. An older deadline would
+// still be safe, but it may have passed, which would waste an attempt.
 const deadlineUse = 5 * time.Minute
 
 // get returns 0 if no recent deadline is known.

@@ -12,35 +12,39 @@ import (
 )
 
 const (
-	// abandonedAge is the age at which a shard's leader takes over a lock or decision.
+	// abandonedAge is the age at which a shard's leader considers a lock or decision abandoned by
+	// its coordinator, and starts to repair the transaction.
 	abandonedAge = time.Second
-	// inheritedLockAge is that age for a lock from before the leader's term. The failed node
-	// may be that of the transaction.
+	// inheritedLockAge replaces abandonedAge for a lock that was taken before the current leader's
+	// term. It is shorter because the previous leader has probably failed, and may also have been
+	// the transaction's coordinator.
 	inheritedLockAge = 100 * time.Millisecond
 	repairInterval   = 250 * time.Millisecond
-	// repairTimeout bounds one attempt to end a transaction. The next one may find another leader.
+	// repairTimeout limits one attempt to repair a transaction, so that a later attempt can try a
+	// new leader.
 	repairTimeout = 2 * time.Second
-	// maxRepairs is how many transactions of a repairGroup are ended at once.
+	// maxRepairs is how many transactions of one repairGroup are repaired concurrently.
 	maxRepairs = 16
 )
 
-// repairGroup is a group of old transactions that need the same shards. A shard that does not
-// answer delays no other groups.
+// repairGroup identifies abandoned transactions whose repair involves the same shards. Groups are
+// repaired independently, so a shard that does not answer delays only the groups that need it.
 type repairGroup struct {
-	holder    wire.Shard // has the locks or decisions; this node leads it
-	primary   wire.Shard // decides
-	isDecided bool       // holder has the decisions, and the keys may be anywhere
+	holder    wire.Shard // the shard that has the locks or decisions; this node leads it
+	primary   wire.Shard // the shard of the primary key, which makes the decision
+	isDecided bool       // holder has decisions rather than locks; the locked keys may be in any shard
 }
 
-// repair tries to end one transaction. If it fails, the transaction is found again.
+// repair tries to complete or abort one transaction. If it fails, a later round of repairLoop finds
+// the transaction again.
 type repair func(ctx context.Context)
 
-// repairLoop ends transactions whose node has failed: those with locks or decisions in the
-// shards that this node leads.
+// repairLoop completes or aborts transactions whose coordinator seems to have failed. It finds them
+// by their old locks and decisions in the shards that this node leads.
 func repairLoop(ctx context.Context, s *steps) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	var busy sync.Map // by repairGroup
+	var busy sync.Map // the set of repairGroups that are being repaired
 	for ctx.Err() == nil {
 		for group, repairs := range findRepairs(s) {
 			if _, isBusy := busy.LoadOrStore(group, true); isBusy {
@@ -55,7 +59,7 @@ func repairLoop(ctx context.Context, s *steps) {
 	}
 }
 
-// findRepairs returns what there is to do in the shards that this node leads.
+// findRepairs returns the repairs needed in the shards that this node leads.
 func findRepairs(s *steps) map[repairGroup][]repair {
 	found := map[repairGroup][]repair{}
 	for _, holder := range s.dir.Locals() {

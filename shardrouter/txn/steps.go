@@ -43,9 +43,10 @@ func (s *steps) proposeAtPrimary(ctx context.Context, c store.Command) (applied 
 	return applied, err
 }
 
-// resolve returns the decision about a transaction. If there is none it is aborted.
-// isForgotten says that nothing is known of it, since it did not begin or has ended; then Abort is
-// right for locks that may come late.
+// resolve returns the decision for a transaction, and aborts the transaction if it has none yet.
+// isForgotten is true if the primary shard knows nothing about the transaction, because it never
+// prepared there or has already ended. The decision is then Abort, which is correct for any lock
+// that still exists or arrives late.
 func (s *steps) resolve(ctx context.Context, id store.TransactionID, primary []byte) (d store.Decision, isForgotten bool, err error) {
 	applied, err := s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &store.Transaction{ID: id, Decision: store.Abort}})
 	if err != nil {
@@ -60,11 +61,11 @@ func (s *steps) resolve(ctx context.Context, id store.TransactionID, primary []b
 	return store.Abort, applied.Result.Code == store.Forgotten, nil
 }
 
-// finishedKeys are the results of the operations of finished keys.
+// finishedKeys collects the operation results of the keys that have been finished so far.
 type finishedKeys map[string]store.OperationResult
 
-// finish executes the decision for all keys, and unlocks them. After a split it goes on with the
-// keys that are left. It can be repeated.
+// finish executes the decision for the given keys, and unlocks them. If a shard splits meanwhile,
+// it continues with the remaining keys. Repeating it is harmless.
 func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Decision, keys [][]byte) (finishedKeys, error) {
 	done := finishedKeys{}
 	err := s.shards.FollowMoves(ctx, func() error {
@@ -113,7 +114,8 @@ func (f finishedKeys) add(keys [][]byte, applied kv.Applied) {
 	}
 }
 
-// forget removes a decision. If that fails, repairLoop finds it.
+// forget removes a decision. Errors are ignored, because repairLoop removes any decision that is
+// left over.
 func (s *steps) forget(ctx context.Context, id store.TransactionID, primary []byte) {
 	_, _ = s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandForget, Key: primary, Transaction: &store.Transaction{ID: id}})
 }

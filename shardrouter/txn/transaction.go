@@ -9,13 +9,13 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// transaction is one request, with what its attempts have in common.
+// transaction holds one transaction request, and the state that its attempts share.
 type transaction struct {
 	steps       *steps
 	forgetter   *forgetter
 	request     *kv.Transaction
 	keys        [][]byte          // the first one is the primary key
-	whole       store.Transaction // its comparisons and operations
+	whole       store.Transaction // all comparisons and operations, before they are divided by shard
 	hadConflict bool              // another transaction held a key in an earlier attempt
 }
 
@@ -31,7 +31,7 @@ func newTransaction(s *steps, f *forgetter, request *kv.Transaction) *transactio
 	return t
 }
 
-// attempt tries once, by the present slot table.
+// attempt makes one attempt at the transaction, using the current slot table.
 func (t *transaction) attempt(ctx context.Context) (kv.TransactionReply, error) {
 	participants := t.participants()
 	if t.readsWithoutLocks() {
@@ -48,18 +48,19 @@ type participant struct {
 	shard wire.Shard
 	store.Transaction
 	all [][]byte // keys of the transaction in this shard
-	// positions of the operations in the lists of the whole transaction
+	// thenAt and elseAt give the index of each of this shard's operations in the lists of the whole
+	// transaction.
 	thenAt, elseAt []int
 	applied        kv.Applied
 	err            error
-	hasCommitted   bool // it has executed its operations, and holds no locks
+	hasCommitted   bool // the shard has executed its operations with CommandCommit, and holds no locks
 }
 
 // participants divides the transaction by shards; the first one has the primary key.
 func (t *transaction) participants() (participants []*participant) {
 	routing, at := t.steps.dir.Routing(), map[wire.Shard]*participant{}
 	of := func(key []byte) *participant {
-		shard, _ := routing.ShardOf(key) // the table is known
+		shard, _ := routing.ShardOf(key) // cannot fail, because Transact has checked that the table is known
 		if at[shard] == nil {
 			at[shard] = &participant{shard: shard}
 			participants = append(participants, at[shard])
@@ -107,8 +108,8 @@ func (t *transaction) inOneShard(ctx context.Context, in *participant) (kv.Trans
 	return t.reply(result.Transaction), nil
 }
 
-// withoutResults is the reply if nothing was executed now: the transaction was executed before, or
-// it can't be.
+// withoutResults returns the reply for an attempt that executed nothing, either because the
+// transaction was executed earlier under its idempotency key, or because it was refused.
 func (t *transaction) withoutResults(result store.Result) (kv.TransactionReply, error) {
 	if result.Replayed && result.Code.Applied() {
 		return kv.TransactionReply{Succeeded: result.Code == store.ExecutedThen, Replayed: true}, nil
@@ -137,7 +138,7 @@ func refusedOperation(list []store.Command, results []store.OperationResult) err
 	return nil
 }
 
-// reply is the reply if the transaction was executed now.
+// reply builds the reply for a transaction that this attempt has executed.
 func (t *transaction) reply(done *store.TransactionResult) kv.TransactionReply {
 	reply := kv.TransactionReply{Succeeded: done.Decision == store.ExecuteThen}
 	requests, results := t.request.Else, done.Else

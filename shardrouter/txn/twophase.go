@@ -20,7 +20,7 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 	for _, p := range participants {
 		p.ID = id
 	}
-	// before the first lock: see store.View.CommitDeadline
+	// The deadline must be obtained before the first lock is taken; see store.View.CommitDeadline.
 	if deadline := t.steps.deadlines.get(participants[0].shard); deadline > 0 && !t.hadConflict {
 		return t.commitLastAgent(ctx, participants, deadline)
 	}
@@ -31,7 +31,8 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 	return t.decideAndFinish(ctx, participants, participants)
 }
 
-// decideAndFinish ends an attempt after the shards in called have answered the request for locks.
+// decideAndFinish completes an attempt after the prepare phase. called lists the participants whose
+// answers to that phase are to be evaluated.
 func (t *transaction) decideAndFinish(ctx context.Context, participants, called []*participant) (kv.TransactionReply, error) {
 	id := participants[0].ID
 	decision, refused := decide(called)
@@ -43,10 +44,10 @@ func (t *transaction) decideAndFinish(ctx context.Context, participants, called 
 	}
 	if refused != nil {
 		var unknown *undecidedError
-		if errors.As(refused, &unknown) { // whoever meets the locks finds out
+		if errors.As(refused, &unknown) { // keep the locks; repairLoop will find out the decision
 			return kv.TransactionReply{}, unknown.error
 		}
-		_, _ = t.steps.finish(ctx, id, store.Abort, mayBeLocked(called)) // else the locks are found later
+		_, _ = t.steps.finish(ctx, id, store.Abort, mayBeLocked(called)) // if this fails, repairLoop releases the locks later
 		var replayed *replayedError
 		if errors.As(refused, &replayed) {
 			return t.withoutResults(replayed.result)
@@ -91,8 +92,8 @@ func (t *transaction) finish(ctx context.Context, participants []*participant, d
 	return t.reply(t.merge(participants, decision, finished))
 }
 
-// lockAtOnce locks the keys in all shards at the same time. It does not wait for those that others
-// hold.
+// lockAtOnce prepares all given shards concurrently. A shard whose keys are locked by another
+// transaction refuses without waiting.
 func (t *transaction) lockAtOnce(ctx context.Context, participants []*participant) {
 	_ = await.All(participants, func(_ int, p *participant) error {
 		p.applied, p.err = t.steps.propose(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), kv.FailAtLocks)
@@ -100,9 +101,9 @@ func (t *transaction) lockAtOnce(ctx context.Context, participants []*participan
 	})
 }
 
-// lockInOrder locks the keys in one shard after the other, by number, and waits for those that
-// others hold. As all have the same order, no two wait for each other. It ends at the first shard
-// that refuses, and returns those that it has called.
+// lockInOrder prepares one shard after the other, in order of shard number, and waits for locks
+// that other transactions hold. All transactions use the same order, so they cannot deadlock. It
+// stops at the first shard that refuses, and returns the participants that it has called.
 func (t *transaction) lockInOrder(ctx context.Context, participants []*participant) (called []*participant) {
 	byShard := slices.SortedFunc(slices.Values(participants), func(a, b *participant) int { return cmp.Compare(a.shard, b.shard) })
 	for i, p := range byShard {
@@ -114,8 +115,10 @@ func (t *transaction) lockInOrder(ctx context.Context, participants []*participa
 	return byShard
 }
 
-// withPrimaryFirst calls the primary shard, too, if another one has refused a transaction that may
-// have been executed before. Only the primary shard knows that, so its answer counts first.
+// withPrimaryFirst handles the case that lockInOrder stopped before it reached the primary shard. A
+// transaction with an idempotency key may have been executed before, and only the primary shard
+// knows that. So withPrimaryFirst prepares that shard too, and puts it first in the result so that
+// its answer takes precedence.
 func (t *transaction) withPrimaryFirst(ctx context.Context, primary *participant, called []*participant) []*participant {
 	if t.request.IdempotencyKey == "" || slices.Contains(called, primary) {
 		return called
@@ -125,7 +128,8 @@ func (t *transaction) withPrimaryFirst(ctx context.Context, primary *participant
 	return called
 }
 
-// mayBeLocked are the keys that the transaction may hold after its first step.
+// mayBeLocked returns the keys that the transaction may have locked in the prepare phase, including
+// those of shards whose reply was lost.
 func mayBeLocked(participants []*participant) (keys [][]byte) {
 	for _, p := range participants {
 		refused := p.err != nil && wire.AsError(p.err).Outcome() == wire.NotApplied
@@ -136,13 +140,14 @@ func mayBeLocked(participants []*participant) (keys [][]byte) {
 	return keys
 }
 
-// replayedError is the error of an attempt that found out that the transaction was executed
-// before, or may not be under its idempotency key.
+// replayedError ends an attempt that has found that the transaction was executed before, or that
+// its idempotency key was refused.
 type replayedError struct{ result store.Result }
 
 func (*replayedError) Error() string { return "the transaction was executed before" }
 
-// undecidedError means that nobody knows yet whether the transaction is executed.
+// undecidedError means that the coordinator could not find out whether the transaction was
+// committed.
 type undecidedError struct{ error }
 
 // decide returns the decision that follows from the shards' answers, or why there can be none.
@@ -152,7 +157,8 @@ func decide(participants []*participant) (store.Decision, error) {
 		result := p.applied.Result
 		switch {
 		case p.err != nil:
-			// Without a decision nothing is executed, whatever became of this step.
+			// Whether or not this shard has prepared, nothing is executed without a decision, so
+			// the outcome is "not applied".
 			if failed := wire.AsError(p.err); failed.Outcome() != wire.NotApplied {
 				return 0, wire.Errorf(wire.CodeTransactionConflict, "shard %d did not answer in time, and nothing was executed (%s): try again", p.shard, failed.Detail)
 			}
@@ -188,8 +194,8 @@ func errConflict() error {
 	return kv.Refusal(store.Result{Code: store.Aborted})
 }
 
-// storeDecision has the shard of the primary key decide. A nil error means that this decision
-// counts.
+// storeDecision proposes the decision d to the shard of the primary key. It returns nil if d is the
+// decision that took effect.
 func (t *transaction) storeDecision(ctx context.Context, primary wire.Shard, id store.TransactionID, d store.Decision) error {
 	applied, err := t.steps.propose(ctx, primary, t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
 	if err != nil {
@@ -197,7 +203,7 @@ func (t *transaction) storeDecision(ctx context.Context, primary wire.Shard, id 
 			return err
 		}
 		counts, isForgotten, resolveErr := t.steps.resolve(ctx, id, t.keys[0])
-		if resolveErr != nil || isForgotten { // others may have finished what this step decided
+		if resolveErr != nil || isForgotten { // if forgotten, d may have been stored, and then finished and removed by a repair
 			return &undecidedError{err}
 		}
 		if counts == d {
@@ -214,8 +220,8 @@ func (t *transaction) storeDecision(ctx context.Context, primary wire.Shard, id 
 	return errConflict()
 }
 
-// merge puts the results of all shards into the order of the request. What was read is from the
-// time when the keys were locked; revisions are from when they were finished.
+// merge puts the results of all shards into the order of the request. Values that were read come
+// from the prepare phase, and the revisions of writes from the finish phase.
 func (t *transaction) merge(participants []*participant, d store.Decision, finished finishedKeys) *store.TransactionResult {
 	done := &store.TransactionResult{Decision: d, Then: make([]store.OperationResult, len(t.whole.Then)), Else: make([]store.OperationResult, len(t.whole.Else))}
 	operations := done.Then
@@ -231,7 +237,7 @@ func (t *transaction) merge(participants []*participant, d store.Decision, finis
 			if result := finished[string(list[i].Key)]; result.Code != 0 && result.Code != store.OK {
 				o = result
 			} else if !p.hasCommitted {
-				o.Revision = 0 // it was only read, or others finish it and its revision is not known
+				o.Revision = 0 // a read, or a write that a repair finishes, whose new revision is unknown here
 			}
 			operations[at[i]] = o
 		}

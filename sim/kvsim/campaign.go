@@ -71,8 +71,8 @@ func (c *campaignCmd) Run(p *program) error {
 	return p.finish(summary)
 }
 
-// prepare builds the programs and then creates the output directory, in place of an earlier one. So
-// a failed build deletes nothing.
+// prepare builds the programs and then creates the output directory, replacing an earlier one. With
+// this order, a failed build deletes nothing.
 func (c *campaignCmd) prepare(p *program) (*lab.Lab, *lab.Patch, error) {
 	if c.Out == "" {
 		return c.lab(p)
@@ -173,7 +173,7 @@ func printSummary(w io.Writer, s lab.Summary) {
 	s.Met.Print(w)
 }
 
-// verdicts counts the verdicts, the worst one first.
+// verdicts formats the number of seeds with each verdict, worst verdict first.
 func verdicts(n map[sim.Verdict]int) string {
 	var all []string
 	for _, v := range []sim.Verdict{sim.Failed, sim.Undecided, sim.Vacuous, sim.Good} {
@@ -250,7 +250,8 @@ func printCoverage(w io.Writer, packages map[string]coverage.Count) {
 	_ = t.Flush()
 }
 
-// writeCoverage only prints an error, so that the result of a long campaign is not lost.
+// writeCoverage writes the coverage profile. It prints an error instead of returning it, so that
+// the result of a long campaign is not lost.
 func (p *program) writeCoverage(directory string, profile coverage.Profile) {
 	name := filepath.Join(directory, lab.CoverageFile)
 	if err := testrun.WriteFile(name, profile.Write); err != nil {
@@ -293,7 +294,7 @@ func (c *twiceCmd) Run(p *program) error {
 		return cli.Usagef("--second wazero: this kvsim always uses wazero; build the one with Wasmtime: make kvsim")
 	}
 	if c.Second != "same" {
-		config, _ := p.labConfig() // it has worked for the first lab
+		config, _ := p.labConfig() // cannot fail, because it succeeded for the first lab
 		config.Engine, config.Interpreter = vm.NewWazero, c.Second == "interpreter"
 		if second, err = lab.New(p.ctx, config); err != nil {
 			return err

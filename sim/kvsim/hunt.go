@@ -84,7 +84,7 @@ func (p *program) hunt(l *lab.Lab, campaign lab.Campaign) (lab.HuntResult, error
 	}, campaign)
 }
 
-// passes reports whether the program without a patch passes a schedule that failed with one.
+// passes reports whether a schedule that failed with a patch passes without the patch.
 func (p *program) passes(plain *lab.Lab, s *schedule.Schedule) bool {
 	r := plain.Run(p.ctx, s, cluster.Options{})
 	if !lab.Passes(r) {
@@ -117,7 +117,8 @@ func (c *huntCmd) report(p *program, l *lab.Lab, k lab.HuntResult) error {
 	return nil
 }
 
-// goodUnlessInterrupted: an interrupted command has not shown that everything is good.
+// goodUnlessInterrupted returns Good, or Undecided if the command was interrupted and so has not
+// checked everything.
 func (p *program) goodUnlessInterrupted() sim.Verdict {
 	if p.ctx.Err() != nil {
 		return sim.Undecided

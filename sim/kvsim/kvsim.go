@@ -69,7 +69,7 @@ type commands struct {
 // program holds what all commands use.
 type program struct {
 	ctx            context.Context
-	name           string // how to start it again
+	name           string // the command that starts kvsim, for use in messages
 	engine         lab.NewEngine
 	stdout, stderr io.Writer // stderr must be safe for concurrent use
 }
@@ -279,7 +279,7 @@ func seeds(text string) (from, to uint64, err error) {
 	return from, to, nil
 }
 
-// counter is how much of some work is done.
+// counter tracks the progress of some work.
 type counter struct {
 	atomic.Int64
 	total int64 // 0: not known
@@ -300,8 +300,8 @@ func (c *counter) String() string {
 	return text
 }
 
-// progress prints the counter in a line every few seconds until stop is called. Lines suit both a
-// terminal and the log of a CI job.
+// progress prints the counter on a new line every few seconds until stop is called. Separate lines
+// are readable both in a terminal and in the log of a CI job.
 func (p *program) progress(total int, unit string) (c *counter, stop func()) {
 	c = &counter{total: int64(total), unit: unit, began: time.Now()}
 	return c, build.Config{Say: p.say}.While("%s", c)

@@ -103,7 +103,8 @@ func readMutants(root string, further []string) ([]mutants.Mutant, error) {
 	return mutants.Read(append([]string{filepath.Join(root, mutants.Directory)}, further...)...)
 }
 
-// selected returns the mutants to try. All are built, so that a result does not depend on --only.
+// selected returns the mutants to try. All mutants are built regardless of the selection, so that a
+// result does not depend on --only.
 func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mutant) ([]mutants.Mutant, error) {
 	only, err := regexp.Compile(c.Only)
 	if err != nil {
@@ -122,9 +123,10 @@ func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mut
 // strategy tries to kill one mutant.
 type strategy func(mutants.Mutant) (results.Mutant, error)
 
-// strategy begins with the recorded test or schedule of a mutant that no seed has ever killed, if
-// the command only checks the recorded kills. With --survivors or directed seeds, it looks for
-// better ones.
+// strategy returns the function that tries each mutant. If the command only confirms the recorded
+// kills (--record without --survivors and without flags that change the seeds), a mutant that no
+// seed has ever killed is first tried with its recorded test or schedule. In all other cases seeds
+// are tried first.
 func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mutant, rates map[string]results.KillRate) strategy {
 	onlyChecks := c.Record && !c.Survivors && c.options() == ""
 	return func(m mutants.Mutant) (results.Mutant, error) {
@@ -135,8 +137,9 @@ func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mut
 	}
 }
 
-// tryAll calls done for each result, one call at a time. A patch or test that does not build does
-// not end the others; an interrupt or an error of done does.
+// tryAll tries all mutants in parallel and calls done with each result, one call at a time. If a
+// patch or test does not build, the other mutants are still tried. An interrupt or an error from
+// done stops all work.
 func (c *mutantsCmd) tryAll(p *program, try strategy, list []mutants.Mutant, done func(results.Mutant) error) (failure error) {
 	progress, stop := p.progress(len(list), "mutants")
 	defer stop()
@@ -167,7 +170,8 @@ func (c *mutantsCmd) tryAll(p *program, try strategy, list []mutants.Mutant, don
 	return failure
 }
 
-// finish prints the sums. found lacks the mutants that an interruption has left out.
+// finish prints the totals. Mutants that were not tried because of an interrupt are missing from
+// found.
 func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, rates map[string]results.KillRate, found map[string]results.Mutant, failedBaselines []string) error {
 	last := mutantsResult{Counts: map[results.Status]int{}, FalseAlarms: []string{}, Regressions: []string{}, FailedBaselines: failedBaselines, Verdict: p.goodUnlessInterrupted()}
 	for _, m := range list {

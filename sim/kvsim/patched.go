@@ -39,10 +39,10 @@ func (c patched) lab(p *program) (*lab.Lab, *lab.Patch, error) {
 	return l, lab.PatchOf(c.Patch, text), err
 }
 
-// madeWith reads the result in the directory of an earlier run, or returns nil for a schedule file.
-// If the run or the schedule was made with a patch, the patch must be given again, because without
-// it the program is another one. Naming the file schedule.json in a run's directory avoids this:
-// then the program is not compared.
+// madeWith returns the result in the directory of an earlier run, or nil if path is a schedule
+// file. If the run or the schedule was made with a patch, the user must give the patch again,
+// because the programs would differ without it. To skip the comparison with a run's patch, the user
+// can name the file schedule.json in the run's directory.
 func (c patched) madeWith(p *program, path string, s *schedule.Schedule) (*lab.Record, error) {
 	before, err := lab.ReadResult(path)
 	switch {
@@ -59,8 +59,9 @@ func (c patched) madeWith(p *program, path string, s *schedule.Schedule) (*lab.R
 	return before, err
 }
 
-// sameAs compares the given patch with the one with which the file or directory was made. otherwise
-// tells the user what else to do.
+// sameAs compares the patch on the command line with made, the patch with which the file or
+// directory was made. If the patch is missing, the error message suggests otherwise as an
+// alternative.
 func (c patched) sameAs(p *program, path string, made *lab.Patch, otherwise string) error {
 	switch {
 	case made == nil:
@@ -76,7 +77,8 @@ func (c patched) sameAs(p *program, path string, made *lab.Patch, otherwise stri
 
 type workerCmd struct{}
 
-// Run does one task of a patched lab. An interrupt is for that lab to handle.
+// Run runs one task for a patched lab. It ignores the first interrupt, which the lab's process
+// handles.
 func (workerCmd) Run(p *program) error {
 	return lab.Work(context.WithoutCancel(p.ctx), p.engine, os.Stdin, p.stdout)
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/kvorum/kvorum/sim/results"
 )
 
-// recorded is the flag without which a command leaves the checkout as it is.
+// recorded holds the flag --record. Without it, a command does not change the recorded results.
 type recorded struct {
 	Record bool `help:"Append the results to the data in sim/results, and generate the pages from it."`
 }
 
-// newSeeds returns a range of so many seeds after all recorded campaigns.
+// newSeeds returns a range of count seeds that follows the seeds of all recorded campaigns.
 func newSeeds(count string) (from, to uint64, err error) {
 	n, err := strconv.ParseUint(count, 10, 31)
 	if err != nil || n == 0 {
@@ -30,7 +30,8 @@ func newSeeds(count string) (from, to uint64, err error) {
 	return from, from + n - 1, err
 }
 
-// recorder notes the commit before the campaign begins, and returns what records it at its end.
+// recorder notes the current commit before the campaign begins. It returns a function that records
+// the campaign when it has ended.
 func (c *campaignCmd) recorder(p *program) (func(s lab.Summary, cpuSeconds float64) error, error) {
 	if c.Record && c.Patch != "" {
 		return nil, cli.Usagef("--record cannot be used with --patch: the data is about kvorum as it is")
@@ -63,6 +64,6 @@ func (c *campaignCmd) recorder(p *program) (func(s lab.Summary, cpuSeconds float
 // cpuSeconds is the CPU time that this process has used so far.
 func cpuSeconds() float64 {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only with other arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // cannot fail with these arguments
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
 }

@@ -43,8 +43,8 @@ func (c *runCmd) Run(p *program) error {
 	return p.finish(r)
 }
 
-// one runs a schedule and writes a directory about it. It creates the directory only after the
-// build has succeeded, because an earlier one is replaced.
+// one runs a schedule and writes the results to the directory out. It creates the directory only
+// after the build has succeeded, because doing so replaces an earlier directory.
 func (p *program) one(s *schedule.Schedule, out string, c patched) (*lab.Record, error) {
 	if err := lab.OfRun().MayMake(out); err != nil {
 		return nil, cli.UsageError{Err: err}
@@ -88,9 +88,9 @@ func withoutEffect(s *schedule.Schedule, fired map[string]int) (classes []string
 	return classes
 }
 
-// keepEdited saves files from a directory that is about to be replaced, if kvsim could not write
-// them again at once: a shortened schedule, which may have taken 15 minutes, and a schedule that
-// somebody has edited.
+// keepEdited moves files that are hard to recreate out of a directory that is about to be replaced:
+// a shrunk schedule, which may have taken 15 minutes to find, and a schedule that somebody has
+// edited.
 func (p *program) keepEdited(directory string) error {
 	precious := []string{lab.ShrunkFile}
 	if changedSince(directory) {
@@ -201,9 +201,9 @@ func (p *program) finish(v any) error {
 	return cli.ExitError{Code: exitUndecided}
 }
 
-// writeViewer writes the trace viewer of a task beside its schedule. A patched lab returns no trace
-// viewer; then the task is done again. An error is only printed: the result of a long search must
-// not be lost.
+// writeViewer writes the trace viewer page of a task next to its schedule file. If run is nil, as
+// it is in results from a patched lab, the task is run again to produce the page. Errors are only
+// printed, so that the result of a long search is not lost.
 func (p *program) writeViewer(l *lab.Lab, t lab.Task, scheduleFile string, run *traceviewer.Run) {
 	t.Viewer = lab.ViewerOf(scheduleFile)
 	var outcome lab.Outcome

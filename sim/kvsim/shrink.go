@@ -33,7 +33,7 @@ func (c *shrinkCmd) Run(p *program) error {
 	}
 	defer l.Close()
 	if c.Oracle == "" {
-		outcome, _ := l.Do(p.ctx, lab.Task{Schedule: s}) // it writes no file
+		outcome, _ := l.Do(p.ctx, lab.Task{Schedule: s}) // Do returns no error for a task that writes no file
 		oracles := outcome.Result.Oracles()
 		if len(oracles) == 0 {
 			return cli.Usagef("%s does not fail, so there is nothing to make shorter", c.Path)

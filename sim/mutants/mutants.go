@@ -18,12 +18,12 @@ const Directory = "sim/mutants"
 // Mutant is one patch.
 type Mutant struct {
 	Name     string // name of its file, without directory and .patch
-	Path     string // of its file
+	Path     string // path of the patch file
 	Patch    string // a unified diff that package patch reads
 	Breaks   string // the promise that it breaks
 	Class    string // raft, disk, read, outcome or store
 	KilledBy string // the name of a Go test, the path of a schedule in the project, or ""
-	Harmless bool   // it is no bug, so nothing may kill it
+	Harmless bool   // the patch introduces no bug, so no check may fail with it
 }
 
 // Read returns the patches in the directories and below them, sorted by name. It is an error if one
@@ -70,7 +70,8 @@ func readFile(path string) (Mutant, error) {
 
 var testFunction = regexp.MustCompile(`\nfunc (Test\w+)\(`)
 
-// Tests returns, by the name of each Go test below root, the directories that have such a test.
+// Tests maps the name of each Go test below root to the directories that contain a test of that
+// name.
 func Tests(root string) (map[string][]string, error) {
 	directories := map[string][]string{}
 	return directories, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {

@@ -3,14 +3,16 @@ package results
 // KillRate says how often default seeds have killed a mutant, and in how many runs.
 type KillRate struct{ Kills, Runs int }
 
-// Runs counts the seeds that were tried, and those that would not have reached the mutant.
+// Runs returns the number of seeds that were run with the mutant, plus the number that were skipped
+// because they do not reach its change.
 func (m Mutant) Runs() int { return m.Tried + m.Unreached }
 
 // significance is low because hundreds of mutants are tested at once.
 const significance = 0.001
 
-// HasFallen reports whether chance does not explain so many further runs without a kill. It is
-// Fisher's exact test: the probability that all kills are among the earlier runs.
+// HasFallen reports whether runsWithoutKill further runs without a kill are too many to be
+// explained by chance. It uses Fisher's exact test: it computes the probability that all kills
+// would fall among the earlier runs if the rate had not changed.
 func (r KillRate) HasFallen(runsWithoutKill int) bool {
 	probability := 1.0
 	for i := range r.Kills {
@@ -19,8 +21,9 @@ func (r KillRate) HasFallen(runsWithoutKill int) bool {
 	return probability < significance
 }
 
-// KillRates returns, by name, the sum of each mutant's results up to its latest kill. Later ones
-// are left out, so that recording a loss does not make it acceptable. Each commit counts once.
+// KillRates returns each mutant's kill rate by name, summed over its results up to its latest kill.
+// Later results are left out, so that recording a regression does not lower the expected rate. Each
+// commit counts only once.
 func (c Checkout) KillRates() (map[string]KillRate, error) {
 	all, err := ReadLines[Mutant](c.path(mutantsFile))
 	type build struct{ name, commit string }

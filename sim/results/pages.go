@@ -25,7 +25,7 @@ func (c Checkout) WritePages() error {
 	return err
 }
 
-// figures is the sentence in the README.
+// figures is the format of the sentence about mutants in the project's README.
 const figures = "Of %d [mutants](sim/MUTANTS.md), each with one deliberate bug, default seeds kill %d, only a test or directed run kills %d, %d survive, and %d were not run."
 
 // pages returns the text of each generated file by its name.

@@ -27,11 +27,12 @@ const (
 	readme        = "README.md"
 )
 
-// Origin says what was run. A seed gives another run at another commit.
+// Origin says which code was run, and with which flags. The same seed gives a different run at a
+// different commit.
 type Origin struct {
 	Date   string `json:"date"`
-	Commit string `json:"commit"`          // ends with + if there were changes beside it
-	Flags  string `json:"flags,omitempty"` // that change the seeds; "": default seeds
+	Commit string `json:"commit"`          // ends with + if there were uncommitted changes
+	Flags  string `json:"flags,omitempty"` // flags that change the schedules; "" for default seeds
 }
 
 // Campaign is the result of a range of seeds.
@@ -50,16 +51,18 @@ type Campaign struct {
 type Mutant struct {
 	Name string `json:"name"`
 	Origin
-	Seed   uint64 `json:"seed,omitempty"`   // that killed it, if Oracle is set
-	Oracle string `json:"oracle,omitempty"` // that failed first; "": no seed killed it
-	// KilledBy is the test or schedule of its header, if that was seen to kill it.
+	Seed   uint64 `json:"seed,omitempty"`   // the seed that killed the mutant, if Oracle is set
+	Oracle string `json:"oracle,omitempty"` // the oracle that failed first; "" if no seed killed the mutant
+	// KilledBy is the test or schedule from the patch's "killed-by" line, if it was run and killed
+	// the mutant.
 	KilledBy string `json:"killed_by,omitempty"`
 
-	Tried     int     `json:"seeds_tried"`     // were run with the mutant
-	Undecided int     `json:"seeds_undecided"` // of these, such as by a crash of the simulator
-	Unreached int     `json:"seeds_unreached"` // were skipped, as they do not reach its change
-	CPU       float64 `json:"cpu_seconds"`     // of the seeds that were tried
-	// HuntCPU adds what the skipped seeds took without the mutant. So it estimates kvsim hunt.
+	Tried     int     `json:"seeds_tried"`     // seeds that were run with the mutant
+	Undecided int     `json:"seeds_undecided"` // tried seeds without a verdict, for example because the simulator crashed
+	Unreached int     `json:"seeds_unreached"` // seeds that were skipped because they do not reach the mutant's change
+	CPU       float64 `json:"cpu_seconds"`     // CPU time of the seeds that were tried
+	// HuntCPU is CPU plus the time that the skipped seeds took without the mutant. It estimates how
+	// long kvsim hunt, which skips no seeds, would take.
 	HuntCPU float64 `json:"hunt_cpu_seconds"`
 }
 
@@ -74,10 +77,10 @@ const (
 	NotRun   Status = "not run"
 )
 
-// Statuses lists all, the best first.
+// Statuses lists all statuses, best first.
 func Statuses() []Status { return []Status{Killed, Directed, Survived, NotRun} }
 
-// Status of the zero value is NotRun.
+// Status returns the status of the mutant. For the zero Mutant it is NotRun.
 func (m Mutant) Status() Status {
 	switch {
 	case m.Oracle != "" && m.Flags == "":
@@ -123,7 +126,7 @@ func (c Checkout) Origin(ctx context.Context, flags string) Origin {
 	return o
 }
 
-// NextSeed is the first one after all recorded campaigns.
+// NextSeed returns the first seed after those of all recorded campaigns.
 func (c Checkout) NextSeed() (uint64, error) {
 	campaigns, err := ReadLines[Campaign](c.path(campaignsFile))
 	next := uint64(1)
@@ -133,8 +136,10 @@ func (c Checkout) NextSeed() (uint64, error) {
 	return next, err
 }
 
-// Mutants returns, by name, the result that counts: the latest one with default seeds. A later one
-// with flags counts if it has killed a survivor. So does an earlier kill at the same commit.
+// Mutants returns the authoritative result of each mutant, by name. This is normally the latest
+// result with default seeds, with two exceptions. A later kill by a test or a directed run replaces
+// a result in which the mutant survived. And a result never replaces a better result of the same
+// commit.
 func (c Checkout) Mutants() (map[string]Mutant, error) {
 	all, err := ReadLines[Mutant](c.path(mutantsFile))
 	latest := map[string]Mutant{}
@@ -154,7 +159,8 @@ func (c Checkout) AddCampaign(campaign Campaign) error {
 	return errors.Join(AppendLine(c.path(campaignsFile), campaign), c.WritePages())
 }
 
-// AddMutant records a result, unless it is known, and writes the pages again.
+// AddMutant records a result and regenerates the pages. It does nothing if the same result is
+// already recorded, or if the mutant was not run.
 func (c Checkout) AddMutant(m Mutant) error {
 	if known, err := c.Mutants(); err != nil || known[m.Name] == m || m.Status() == NotRun {
 		return err

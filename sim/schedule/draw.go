@@ -14,20 +14,21 @@ type Drawer struct {
 	Schedule *Schedule
 }
 
-// Between returns a random duration. Short ones are more frequent: its logarithm is evenly
-// distributed.
+// Between returns a random duration from low to high. The distribution is log-uniform, so short
+// durations are more frequent.
 func (d *Drawer) Between(low, high time.Duration) Duration {
 	ratio := float64(high) / float64(low)
 	return round(Duration(float64(low) * math.Pow(ratio, d.Float64())))
 }
 
-// Count returns a random number from low (at least 1) to high. Small ones are more frequent: its
-// logarithm is evenly distributed.
+// Count returns a random number from low (at least 1) to high. The distribution is log-uniform, so
+// small numbers are more frequent.
 func (d *Drawer) Count(low, high int64) int64 {
 	return int64(float64(low) * math.Pow(float64(high)/float64(low), d.Float64()))
 }
 
-// Share returns a random time between two shares of the run's duration, each from 0 to 1.
+// Share returns a random time between two fractions of the run's duration. Both low and high are
+// from 0 to 1.
 func (d *Drawer) Share(low, high float64) Duration {
 	return round(Duration(float64(d.Schedule.Duration) * (low + (high-low)*d.Float64())))
 }
@@ -36,13 +37,13 @@ func round(d Duration) Duration {
 	return d / Duration(time.Microsecond) * Duration(time.Microsecond)
 }
 
-// Of returns one of the words.
+// Of returns one of the words, chosen at random.
 func (d *Drawer) Of(words ...string) string { return words[d.IntN(len(words))] }
 
 // Shard returns the number of a random shard.
 func (d *Drawer) Shard() int { return d.IntN(d.Schedule.Shards) }
 
-// NodeName is the name of a node, whose number counts from 0.
+// NodeName returns the name of the node with the given index. Index 0 is "n1".
 func NodeName(number int) string { return fmt.Sprintf("n%d", number+1) }
 
 // NodeName returns the name of a random node.
@@ -59,8 +60,8 @@ func (d *Drawer) SpareName() string {
 // ShardName returns the number of a random shard as text.
 func (d *Drawer) ShardName() string { return strconv.Itoa(d.Shard()) }
 
-// Pair returns two nodes. In half of the cases, the first one is the leader.
-// In a cluster with a single node it returns only this one.
+// Pair returns two nodes in random order. In half of the cases they are the leader and a follower
+// of one shard. If the cluster has a single node, Pair returns only that node.
 func (d *Drawer) Pair() []string {
 	shard := d.ShardName()
 	if d.Schedule.Nodes > 1 && d.IntN(2) == 0 {

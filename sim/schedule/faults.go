@@ -7,8 +7,10 @@ import (
 	"time"
 )
 
-// One seed in this many has no faults, so that its workload gets far; has a rare fault; has a fault
-// in the first creationTime, while the cluster is created.
+// The constants whose names end in "In" are odds. One seed in calmIn has no random faults, so that
+// its workload makes a lot of progress. Of the other seeds, one in rareIn has a rare fault, and one
+// in creationIn has a fault that begins within creationTime of the start, while the cluster is
+// being created.
 const (
 	calmIn       = 10
 	rareIn       = 10
@@ -46,9 +48,10 @@ func (d faultDrawer) drawAll() {
 // initRetryTime is how long the client that creates the cluster may wait for a lost reply.
 const initRetryTime = Duration(3 * time.Second)
 
-// leaveTimeForCreation postpones the other faults, and the end, for as long as faults that aim at
-// the creation can delay it. The creation needs all nodes at once, so a chain of faults could
-// otherwise prevent it for the whole run.
+// leaveTimeForCreation extends the run if it has faults that disturb the creation of the cluster.
+// It postpones the later faults and the end of the run by the longest time for which one such fault
+// can delay the creation. Creating a cluster needs all nodes at the same time, so a chain of faults
+// could otherwise prevent it for the whole run.
 func (s *Schedule) leaveTimeForCreation() {
 	var delay Duration
 	for _, f := range s.Faults {
@@ -68,17 +71,19 @@ func (f *Fault) aimsAtCreation() bool {
 	if f.On == nil {
 		return f.ID == "late-start"
 	}
-	// The two files are hardly written later.
+	// The files identity.json and node.json are rarely written after the cluster has been created.
 	return f.On.Match == "identity" || f.On.Match == "node.json" || strings.HasPrefix(f.On.Match, "init: ")
 }
 
-// times turns a number of faults in ten seconds into one for the whole run.
+// times scales a number of faults per ten seconds to the duration of the run. It rounds up or down
+// at random.
 func (d faultDrawer) times(inTenSeconds float64) int {
 	return int(inTenSeconds*time.Duration(d.Schedule.Duration).Seconds()/10 + d.Float64())
 }
 
-// drawSwarm adds faults of a few classes at random times, and faults at steps of protocols. A seed
-// with many of one sort has few of the other, so that the cluster has time to work.
+// drawSwarm adds two kinds of faults: faults of a few classes that begin at random times, and
+// faults that are aimed at steps of protocols. A seed with many faults of one kind gets few of the
+// other, so that the cluster still has time to do work.
 func (d faultDrawer) drawSwarm() {
 	s, mix := d.Schedule, oneOf(d.Rand, []struct{ random, aimed float64 }{{0, 5}, {1, 4}, {2, 3}, {3, 2}, {5, 0}}...)
 	classes := append(d.some(d.defaults.Classes, 3), d.some(d.defaults.Common, 3)...)
@@ -92,27 +97,29 @@ func (d faultDrawer) drawSwarm() {
 		f := d.add(d.Of(d.defaults.Creation...))
 		f.At, f.For = min(f.At, round(Duration(d.Int64N(int64(creationTime))))), min(f.For, s.Duration/8)
 	}
-	if s.Core && len(d.defaults.Lasting) > 0 && d.IntN(2) == 0 { // a node outside the core keeps it
+	if s.Core && len(d.defaults.Lasting) > 0 && d.IntN(2) == 0 { // a node outside the healthy majority keeps this fault
 		f := d.add(d.Of(d.defaults.Lasting...))
 		f.At, f.For = d.Share(0.85, 0.95), s.Duration
 	}
 	for i := d.times(mix.aimed); i > 0 && d.defaults.Aimed != nil; i-- {
 		s.Faults = append(s.Faults, d.defaults.Aimed(d.Drawer)...)
 	}
-	// The classes also take turns, because chance alone leaves some out for hundreds of seeds.
+	// Each seed also gets one class in round-robin order, because random selection alone leaves
+	// some classes out for hundreds of seeds.
 	if all := d.defaults.Classes; len(all) > 0 {
 		d.add(all[s.Seed%uint64(len(all))])
 	}
 }
 
-// some returns n of the classes, or all if there are fewer.
+// some returns n randomly chosen classes, or all classes if there are fewer than n.
 func (d faultDrawer) some(classes []string, n int) []string {
 	some := slices.Clone(classes)
 	d.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
 	return some[:min(n, len(some))]
 }
 
-// add adds a fault of the class, shortened to less than half of the run with all its repetitions.
+// add adds a fault of the given class to the schedule and returns it. It shortens the fault so
+// that, with its repetitions, it takes roughly half of the run at most.
 func (d faultDrawer) add(id string) *Fault {
 	f, ok := d.fault(id, d.Drawer)
 	if !ok {
@@ -123,7 +130,7 @@ func (d faultDrawer) add(id string) *Fault {
 		f.At = 0
 	}
 	longest := d.Share(0.15, 0.45)
-	if f.Amount == time.Duration(f.For).Seconds() { // a stall, which would outlast its fault
+	if f.Amount == time.Duration(f.For).Seconds() { // Amount is the length of a stall, so shorten it together with the fault
 		f.Amount = min(f.Amount, time.Duration(longest).Seconds())
 	}
 	f.For = min(f.For, longest)

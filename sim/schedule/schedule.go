@@ -15,51 +15,57 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
 
-// Version of the format.
+// Version is the version of the schedule file format.
 const Version = 3
 
-// Schedule is everything that a run needs, apart from the programs. The same schedule gives the
-// same run. sim/SCHEDULE.md describes all fields.
+// Schedule is everything that a run needs, apart from the compiled programs. The same schedule
+// gives the same run. sim/SCHEDULE.md describes all fields.
 type Schedule struct {
 	Version int `json:"version"` // see Version
-	// decides everything that the schedule does not say: delays, order of goroutines, what a crash
-	// destroys
+	// Seed decides everything that the schedule leaves open, such as delays, the order of
+	// goroutines, and which data a crash destroys.
 	Seed uint64 `json:"seed"`
 
 	Nodes int `json:"nodes"`
-	// Spares are further nodes. A fault switches them on, and they join the cluster.
+	// Spares is the number of additional nodes that are off at first. The fault new-node switches
+	// them on, and they then join the cluster.
 	Spares int `json:"spares,omitempty"`
-	Shards int `json:"shards"` // with up to Replicas voters each, on different nodes
-	// Zones has the --zone of each node and spare node, in their order. Further nodes have none.
+	Shards int `json:"shards"` // each shard has up to Replicas voters, on different nodes
+	// Zones lists the --zone of each node, followed by that of each spare node. Nodes beyond the
+	// end of the list have no zone.
 	Zones []string `json:"zones,omitempty"`
 	// NonVoting names the nodes with --non-voting.
 	NonVoting []string `json:"non_voting,omitempty"`
-	// Quotas are --memory-quota of the first nodes, in bytes. The others have 64 MiB.
+	// Quotas lists the --memory-quota of each node, in bytes. Nodes beyond the end of the list have
+	// 64 MiB.
 	Quotas []int64 `json:"quotas,omitempty"`
-	// Router: a further host runs 'kvorum router', and clients use it too.
+	// Router adds a host that runs 'kvorum router'. Clients use it in addition to the nodes.
 	Router bool `json:"router,omitempty"`
-	// time with clients and faults; the recovery comes later
+	// Duration is the time during which clients and faults are active. The recovery phase follows
+	// it.
 	Duration Duration `json:"duration"`
 	Workload Workload `json:"workload"`
 	Flags    []string `json:"flags,omitempty"` // flags of kvorum serve
-	Stock    bool     `json:"stock,omitempty"` // goroutines run in the order of Go's runtime
-	// Skew is the maximum error of a node's wall clock from the start, in both directions.
+	Stock    bool     `json:"stock,omitempty"` // use Go's normal goroutine order instead of a random one
+	// Skew is the largest amount by which a node's wall clock is ahead or behind when the run
+	// starts.
 	Skew Duration `json:"skew,omitempty"`
-	// Drift is the maximum error of the speed of a node's clocks from the start; 0.1 is 10 %, the
-	// largest allowed value.
+	// Drift is the largest fraction by which a node's clocks run fast or slow when the run starts.
+	// The largest allowed value is 0.1, which means 10 %.
 	Drift float64 `json:"drift,omitempty"`
 	// GoroutineSeed, if not 0, is a separate seed for the order of goroutines.
 	GoroutineSeed uint64 `json:"goroutine_seed,omitempty"`
 
 	Faults []Fault `json:"faults"`
-	// Core: at the end, only a majority of each shard recovers.
+	// Core makes only a majority of each shard, the healthy majority, recover when the faults end.
+	// The other nodes stay broken while the cluster has to prove that it works without them.
 	Core bool `json:"core,omitempty"`
-	// Patch that the program was built with when this schedule failed; nil: none.
+	// Patch is the patch that the programs were built with when this schedule failed, or nil.
 	Patch *Patch `json:"patch,omitempty"`
 }
 
-// Random returns the random numbers of a run for one purpose. They do not depend on how many
-// numbers are used for other purposes.
+// Random returns the run's random number generator for one purpose. Its sequence does not depend on
+// how many numbers are used for other purposes.
 func (s *Schedule) Random(purpose string, number int) *rand.Rand {
 	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%d/%s/%d", s.Seed, purpose, number))))
 }
@@ -89,21 +95,23 @@ const defaultClients = 8
 // Workload describes the clients.
 type Workload struct {
 	Clients int `json:"clients"` // default 8
-	// number of further clients that use only one node each; see workload.Config
+	// Bound is the number of additional clients that each use only one node; see workload.Config.
 	Bound int `json:"bound,omitempty"`
 	Keys  int `json:"keys"` // default 12
-	// operations a second that Clients try to reach together; 0: Pause is used
+	// Rate is the number of operations per second that the clients try to reach together. If it is
+	// 0, Pause is used instead.
 	Rate float64 `json:"rate,omitempty"`
 	// average time between two operations of a client, if Rate is 0
 	Pause Duration `json:"pause,omitempty"`
 	// Clients begin operations only at multiples of this time; 0: at any time
 	Tick       Duration `json:"tick,omitempty"`
 	ValueBytes int      `json:"value_bytes"` // size of the largest values
-	// Clients use one Go client, which auto-batches their calls
+	// Shared makes the clients share one Go client, which auto-batches their calls.
 	Shared bool `json:"shared,omitempty"`
 	// names from workload.Features
 	Features []string `json:"features,omitempty"`
-	// average time between two operations of each program of the features; default 300 ms
+	// FeaturePause is the average time between two operations of each client that a feature adds.
+	// The default is 300 ms.
 	FeaturePause Duration `json:"feature_pause,omitempty"`
 	// all clients stop after this number of operations; 0: no limit
 	Operations int `json:"operations,omitempty"`
@@ -111,10 +119,12 @@ type Workload struct {
 	Begin Duration `json:"begin,omitempty"`
 }
 
-// Fault is one fault. It begins at the time At, or, with On, at an event after At, and lasts for
-// For. With Again it then waits for the event again, as many times. If the event has a second part
-// (Then), its Count is one higher each time, so that the fault occurs at later and later steps of
-// the same work.
+// Fault is one fault of a schedule. It begins at the time At or, if On is set, when that event
+// occurs after At. It lasts for the duration For.
+//
+// A fault with an event is repeated Again more times, and waits for the event each time. If the
+// event has a second part (Then), the Count of that part grows by one with each repetition, so that
+// the fault hits later and later steps of the same work.
 type Fault struct {
 	ID    string   `json:"id"` // kind of fault; kvsim faults lists them
 	At    Duration `json:"at"`
@@ -129,21 +139,23 @@ type Fault struct {
 	Mode   string  `json:"mode,omitempty"` // variant of the fault
 }
 
-// Event is the moment at which a fault begins: event number Count of this kind, from 1, after the
-// time At of the fault.
+// Event describes the moment at which a fault begins: the Count-th matching event after the fault's
+// time At. Events are counted from 1.
 type Event struct {
 	// a disk access (disk.Kinds), "disk" for any of them, a system call, "log", "wire" or "step"
 	Kind string `json:"kind"`
 	Node string `json:"node"` // "": any node
-	// text in the path, in the log line, or in the description of a Raft message
-	// (tap.MessageEvents); the name of a step
+	// Match is text that must occur in the file's path, in the log line, or in the description of
+	// the Raft message (tap.MessageEvents). For the kind "step" it is the name of the step.
 	Match string `json:"match,omitempty"`
-	// Shard whose replica the event must be about; nil: any event of the node
+	// Shard restricts the event to the node's replica of this shard. If it is nil, any event of the
+	// node matches.
 	Shard *int `json:"shard,omitempty"`
 	Count int  `json:"count"`
 	// Hold delays the message of a step, so that the fault happens before it arrives.
 	Hold Duration `json:"hold,omitempty"`
-	// Then is a second event on the same node after the first. The fault begins at the second one.
+	// Then is a second event that must occur on the same node after this one. If it is set, the
+	// fault begins at the second event.
 	Then *Event `json:"then,omitempty"`
 }
 
@@ -204,9 +216,10 @@ func Read(r io.Reader) (*Schedule, error) {
 	return &s, nil
 }
 
-// problemOf returns the reason and the line of an error in a schedule. The JSON decoder knows the
-// position only for invalid JSON. For other errors, this function tries all faults one by one, and
-// in the rest of the text it looks for the name of the unknown field.
+// problemOf turns an error from decoding a schedule into one that names the line. The JSON decoder
+// does not report a usable position for every error, so problemOf also decodes the faults one by
+// one to find the bad one. If all faults are valid, it searches the text for the name that the
+// error quotes.
 func problemOf(text []byte, err error) error {
 	offset := int64(len(text))
 	if bad := (*json.SyntaxError)(nil); errors.As(err, &bad) {
@@ -247,7 +260,8 @@ func problemOfFault(text []byte) (offset int64, why error) {
 	return 0, nil
 }
 
-// placeOf finds the unknown field or the value that an error message quotes.
+// placeOf returns the offset in raw of the field name or value that err quotes, or 0 if it is not
+// found.
 func placeOf(raw []byte, err error) int64 {
 	if _, rest, found := bytes.Cut([]byte(err.Error()), []byte(`"`)); found {
 		if name, _, found := bytes.Cut(rest, []byte(`"`)); found {

@@ -12,12 +12,13 @@ func drawFlags(draw *rand.Rand) (flags []string) {
 	pick := func(name string, values ...string) {
 		flags = append(flags, fmt.Sprintf("--%s=%s", name, oneOf(draw, values...)))
 	}
-	// the election timeout must not be shorter than this, the lease not longer
+	// The election timeout must not be shorter than the heartbeat timeout, and the lease must not
+	// be longer.
 	heartbeat := oneOf(draw, "300ms", "300ms", "300ms", "500ms", "500ms", "1s")
 	pick("heartbeat-timeout", heartbeat)
 	pick("election-timeout", heartbeat, heartbeat, "1s")
 	pick("leader-lease-timeout", "200ms", heartbeat)
-	// an idle leader sends messages this often, which takes much time in a simulation
+	// An idle leader sends messages at this interval, so short intervals make the simulation slow.
 	pick("commit-timeout", "50ms", "100ms", "200ms", "200ms")
 	pick("rpc-timeout", "500ms", "1s", "5s")
 	pick("max-append-entries", "1", "4", "64")
@@ -29,7 +30,8 @@ func drawFlags(draw *rand.Rand) (flags []string) {
 	pick("confirm-timeout", "300ms", "1s")
 	pick("disk-stall-timeout", "1s", "2s")
 	pick("proposal-timeout", "300ms", "1s", "2s", "10s")
-	// some are shorter than the timeouts of clients, so that clients get a reply
+	// Some of these values are shorter than the clients' timeouts, so that clients get a reply
+	// before they give up.
 	pick("request-timeout", "400ms", "1s", "2s", "4s")
 	pick("idempotency-bytes", "1MiB", "64MiB")
 	pick("drain-time", "10ms", "300ms", "1500ms")
@@ -41,8 +43,9 @@ func drawFlags(draw *rand.Rand) (flags []string) {
 	return flags
 }
 
-// drawJournalSize mostly returns a ring so small that it wraps around, gets full, and is too small
-// for some entries. The default size costs much memory, so few seeds have it.
+// drawJournalSize returns the flag that sets the size of the journal. The size is usually so small
+// that the journal's ring wraps around, fills up, and cannot hold some entries. Few seeds use the
+// default size, because it costs a lot of memory.
 func drawJournalSize(draw *rand.Rand) (flag string) {
 	kib := oneOf(draw, 64, 64, 64, 128, 256, 1024)
 	if draw.IntN(25) == 0 {
@@ -51,14 +54,15 @@ func drawJournalSize(draw *rand.Rand) (flag string) {
 	return fmt.Sprint("--journal-bytes=", kib<<10)
 }
 
-// setting is a flag that one seed in oneIn has, with one of the values.
+// setting is an optional flag. One seed in oneIn sets the flag, to a random one of the values.
 type setting struct {
 	name   string
 	oneIn  int
 	values []string
 }
 
-// extremeSettings are legal, and lead into paths that a short run does not reach otherwise.
+// extremeSettings lists unusual but valid flag values. They lead into code paths that a short run
+// does not reach otherwise.
 func extremeSettings() []setting {
 	return []setting{
 		{"log-least-bytes", 2, []string{"4096", "16384"}},

@@ -9,26 +9,30 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
-// Defaults limit what Draw selects. For a field with the value 0, Draw selects a random or the
-// default value.
+// Defaults constrains the schedules that Draw generates. For a field that is zero, Draw uses a
+// random or a default value.
 type Defaults struct {
 	Shards, Nodes int           // by default usually 2 and 3
 	Duration      time.Duration // by default usually 8 to 15 s
 	Clients       int           // by default 4 or 8
 	Classes       []string      // faults to select from
-	// important faults: most seeds have one or two of them in addition
+	// Common lists important fault classes. Most seeds get some of them in addition to those from
+	// Classes.
 	Common []string
 	// faults that only few seeds have, and only once
 	Rare []string
 	// faults that can happen while the nodes create their cluster, in few seeds
 	Creation []string
-	// faults that can last until the end in seeds with Core
+	// Lasting lists the fault classes that can outlast the other faults in a schedule with Core
+	// set.
 	Lasting []string
-	// Topology, if not nil, returns what administrators do in a seed. It gets AlwaysGrow.
+	// Topology, if not nil, generates the actions of administrators for a seed. Its argument grow
+	// is AlwaysGrow.
 	Topology func(d *Drawer, grow bool) []Fault
-	// Aimed, if not nil, returns faults at one step of a protocol that the schedule uses so far.
+	// Aimed, if not nil, generates faults that are aimed at one step of a protocol. It chooses
+	// among the protocols that the schedule generated so far uses.
 	Aimed func(d *Drawer) []Fault
-	// in every seed shards split and replicas move
+	// AlwaysGrow makes shards split and replicas move in every seed.
 	AlwaysGrow bool
 	// Workload.Features of every seed; nil: each seed selects a few
 	Features []string
@@ -51,7 +55,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	s.Workload = drawWorkload(draw, s, d)
 	if d.Shards == 0 && s.Shards == 2 && slices.ContainsFunc(s.Workload.ApplicationFeatures(), spansShards) {
 		s.Shards, s.Workload.Keys = manyShards, max(manyShards, s.Workload.Keys)
-		s.Duration = cmp.Or(Duration(d.Duration), max(s.Duration*2/3, Duration(8*time.Second))) // for the same CPU time
+		s.Duration = cmp.Or(Duration(d.Duration), max(s.Duration*2/3, Duration(8*time.Second))) // a shorter run offsets the CPU cost of the extra shard
 	}
 	if draw.IntN(3) == 0 {
 		s.Skew = (&Drawer{draw, s}).Between(100*time.Millisecond, time.Hour)
@@ -77,16 +81,17 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	return s
 }
 
-// manyShards gives a transaction a primary shard and two others, which can disagree.
+// manyShards is the number of shards in seeds whose features span shards. With three, a transaction
+// can have a primary shard and two others, which can disagree with each other.
 const manyShards = 3
 
 func spansShards(f workload.Feature) bool { return f.SpansShards }
 
-// securedIn: in one seed in this many, all connections use TLS, and clients need a token.
-// Seeds with workload.FeatureTokens come in addition.
+// In one seed out of securedIn, all connections use TLS and clients need a token. Seeds with
+// workload.FeatureTokens are always secured.
 const securedIn = 16
 
-// SecretFile is on the disk of each node.
+// SecretFile is the path of the cluster's secret on the disk of each node.
 const SecretFile = "/secret"
 
 // newNode is the fault that switches on a spare node.
@@ -95,7 +100,8 @@ const newNode = "new-node"
 // clusterSize is the number of shards and of nodes.
 type clusterSize struct{ shards, nodes int }
 
-// drawClusterSize returns the fewest nodes that tolerate a failure, mostly with several shards.
+// drawClusterSize returns a cluster of three nodes, the fewest that tolerate a failure, with one to
+// three shards.
 func drawClusterSize(draw *rand.Rand) clusterSize {
 	return clusterSize{oneOf(draw, 1, 2, 2, 2, 3), 3}
 }

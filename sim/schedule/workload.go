@@ -10,7 +10,9 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
-// One seed in this many is long; has only the clients of the history; lets these share a Go client.
+// These constants are odds. One seed in longIn is a long run. One seed in historyOnlyIn has no
+// features, only the basic clients whose history is checked for linearizability. In one seed in
+// sharedIn, the basic clients share one Go client.
 const (
 	longIn        = 20
 	historyOnlyIn = 6
@@ -19,7 +21,8 @@ const (
 
 func oneOf[T any](draw *rand.Rand, values ...T) T { return values[draw.IntN(len(values))] }
 
-// drawDuration mostly returns a short time: many different runs find more than a few long ones.
+// drawDuration usually returns a short duration, because many short runs find more bugs than a few
+// long ones.
 func drawDuration(draw *rand.Rand) Duration {
 	if draw.IntN(longIn) == 0 {
 		return Duration(40 * time.Second)
@@ -27,8 +30,8 @@ func drawDuration(draw *rand.Rand) Duration {
 	return oneOf[Duration](draw, 8, 10, 12, 15) * Duration(time.Second)
 }
 
-// drawWorkload gives most operations to the features of the seed. Without applications, the clients
-// of the history get them.
+// drawWorkload generates the workload of a seed. If the seed has features with their own clients,
+// those clients send most of the operations. Otherwise the basic clients send them.
 func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
 	w := Workload{Features: d.Features, ValueBytes: oneOf(draw, 64, 64, 64, 4096)}
 	if w.Features == nil && draw.IntN(historyOnlyIn) > 0 {
@@ -50,7 +53,8 @@ func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
 	return w
 }
 
-// drawFeatures returns n different features, by their weights.
+// drawFeatures returns the names of n different random features. A feature's Weight sets how likely
+// it is to be chosen.
 func drawFeatures(draw *rand.Rand, n int) (names []string) {
 	var weighted []string
 	for _, f := range workload.Features() {
@@ -84,7 +88,7 @@ func (s *Schedule) suitFeatures(draw *rand.Rand) {
 // Has reports whether the workload has the feature with this name.
 func (w Workload) Has(feature string) bool { return slices.Contains(w.Features, feature) }
 
-// ApplicationFeatures returns those of its features that have programs of their own.
+// ApplicationFeatures returns the features of the workload that run their own clients.
 func (w Workload) ApplicationFeatures() []workload.Feature {
 	return slices.DeleteFunc(workload.Features(), func(f workload.Feature) bool { return !f.IsApplication() || !w.Has(f.Name) })
 }

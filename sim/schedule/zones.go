@@ -26,14 +26,15 @@ func (s *Schedule) ZoneOf(node string) string {
 	return ""
 }
 
-// ClientZone is the zone of the router and of clients: that of the last node that is no spare.
+// ClientZone returns the zone of the router and the clients, which is the zone of the last node
+// that is not a spare.
 func (s *Schedule) ClientZone() string { return s.ZoneOf(NodeName(s.Nodes - 1)) }
 
 // IsNonVoting reports whether the node with this name has only read replicas.
 func (s *Schedule) IsNonVoting(node string) bool { return slices.Contains(s.NonVoting, node) }
 
-// WholeZone returns a random node with all others of its zone, also spare ones. A node without a
-// zone is alone.
+// WholeZone picks a random node and returns all nodes in its zone, including spare nodes. If the
+// node has no zone, only that node is returned.
 func (d *Drawer) WholeZone() (names []string) {
 	s, one := d.Schedule, d.NodeName()
 	for i := range s.Nodes + s.Spares {

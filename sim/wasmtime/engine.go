@@ -28,8 +28,8 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
-// version is part of the names in the cache, because another version of Wasmtime compiles to other
-// code.
+// version is part of the file names in the cache, because each version of Wasmtime generates
+// different code.
 const version = "wasmtime-39.0.1"
 
 type engine struct {
@@ -165,7 +165,7 @@ func (p *program) write(name string) error {
 
 // Run implements vm.Program.
 func (p *program) Run(_ context.Context, m *vm.Machine) (err error) {
-	// in C memory, because Wasmtime keeps its address
+	// Allocate this in C memory, because Wasmtime keeps its address.
 	l := (*C.execution)(C.malloc(C.sizeof_execution))
 	defer C.free(unsafe.Pointer(l))
 	begun := C.execution_begin(l, p.engine.engine, p.linker, p.module, C.int64_t(p.options.MemoryPages)<<16)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Watchdog cancels a context when nobody reports progress for a time. Its methods may be called at
-// the same time.
+// Watchdog cancels a context when no progress is reported within a time limit. It is safe for
+// concurrent use.
 type Watchdog struct {
 	limit time.Duration
 	timer *time.Timer
@@ -19,7 +19,8 @@ type Watchdog struct {
 // New makes a watchdog that is stopped. Once started, it calls cancel after limit; the cause wraps
 // context.DeadlineExceeded. With a limit of 0 it never does.
 func New(limit time.Duration, cancel context.CancelCauseFunc) *Watchdog {
-	// A timer can only be made running: this one is stopped long before its time is up.
+	// A timer cannot be created in the stopped state, so create it with the longest possible
+	// duration and stop it immediately.
 	timer := time.AfterFunc(math.MaxInt64, func() {
 		cancel(fmt.Errorf("no answer within %s: %w", limit, context.DeadlineExceeded))
 	})
@@ -27,7 +28,8 @@ func New(limit time.Duration, cancel context.CancelCauseFunc) *Watchdog {
 	return &Watchdog{limit: limit, timer: timer}
 }
 
-// Start begins the time anew: there was progress, or the wait for it begins.
+// Start starts or restarts the time limit. Call it when a wait begins, and whenever there is
+// progress.
 func (w *Watchdog) Start() {
 	if w.limit > 0 {
 		w.timer.Reset(w.limit)

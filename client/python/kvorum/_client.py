@@ -34,12 +34,13 @@ class Client:
     Reads are linearizable.
     Keys have 1 to 1024 bytes, values by default at most 1 MiB. A str is stored as UTF-8.
     Durations are in seconds. Each call may raise NotApplied, and each write UnknownOutcome.
-    A write runs at most once, under a random `idempotency_key` unless you give one.
+    Each write runs at most once, because it has an idempotency key. The client generates a
+    random one unless you pass `idempotency_key`.
 
     `endpoints` are URLs such as "https://kv1:8080", in a list or separated by commas.
     `token` is not sent over plain HTTP, except to this machine.
-    `ca_cert` is a PEM file with the authorities to trust, in place of those of the system.
-    `timeout` is how long a call keeps trying, at most 100.
+    `ca_cert` is a PEM file with the certificate authorities to trust instead of the system's.
+    `timeout` is how long a call keeps retrying, at most 100 seconds.
     """
 
     def __init__(
@@ -61,7 +62,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Close the connections. End watches and locks first."""
+        """Close the connections. Close all watches and release all locks before calling this."""
         self._transport.close()
 
     def get(self, key: Data) -> Item | None:
@@ -106,7 +107,10 @@ class Client:
         if_revision: int = OMITTED,
         idempotency_key: str = OMITTED,
     ) -> int | None:
-        """Set when a key expires: by default never. Return its new revision, or None if absent."""
+        """Set when a key expires. Without `ttl` or `expires_at`, remove its expiry.
+
+        Return the key's new revision, or None if the key is absent.
+        """
         query = _expiry(ttl, expires_at) or {"ttl": "none"}
         request = Request("POST", key_path(key) + "/expiry", query, _condition(if_revision))
         return self._if_found(request.as_write(idempotency_key), read_revision)
@@ -124,8 +128,8 @@ class Client:
     ) -> int:
         """Add to a signed 64-bit counter and return the sum.
 
-        An absent key counts from 0, and only then gets the expiry. A sum below `min` or above
-        `max` raises NotApplied with the code "number-out-of-range".
+        An absent key counts as 0. `ttl` and `expires_at` apply only if the key is created. A sum
+        below `min` or above `max` raises NotApplied with the code "number-out-of-range".
         """
         bounds = {"min": if_given("min", min), "max": if_given("max", max)}
         query = {"by": if_given("by", by), **bounds, **_expiry(ttl, expires_at)}
@@ -142,7 +146,8 @@ class Client:
     ) -> TransactionResult:
         """Execute `then` if all comparisons hold, else `otherwise`, as one atomic step.
 
-        The limits are 128 comparisons and operations, and 4 MiB. A branch can name a key once.
+        A transaction may have at most 128 comparisons and operations in total, and 4 MiB. A key
+        may appear at most once in `then` and at most once in `otherwise`.
         """
         return transact(self._transport, compare, then, otherwise, idempotency_key)
 
@@ -161,9 +166,10 @@ class Client:
     ) -> Iterator[Item]:
         """Yield the keys with a prefix in the order of their bytes, with start <= key < end.
 
-        Keys with `delimiter` after the prefix are grouped: see Item.is_prefix. `page_size` keys
-        are in memory at a time. A `snapshot` shows one moment: it is one page, and raises
-        NotApplied if that would have more than 100,000 keys.
+        Keys that contain `delimiter` after the prefix are grouped like directories; see
+        Item.is_prefix. The client holds `page_size` keys in memory at a time. With `snapshot`, all
+        keys are read at the same moment, in one page. NotApplied is raised if that page would have
+        more than 100,000 keys.
         """
         keys: Query = {**_range(prefix, start, end), "delimiter": delimiter}
         query: Query = {**keys, "reverse": reverse, "keys_only": keys_only, "snapshot": snapshot}
@@ -186,12 +192,14 @@ class Client:
         after: str = "",
         previous: bool = False,
     ) -> Watch:
-        """Watch a key or a prefix: the present keys, "ready", then each change of a key in order.
+        """Watch a key or a prefix. Yield the existing keys, "ready", and then each change in order.
 
-        It connects when the iteration begins, and from then on resumes after any outage.
-        `previous` adds the value before each change. `from_now` leaves out the present keys, and
-        `after` continues after an Event.id. With these two, missed changes raise NotApplied with
-        the code "watch-gap" in place of the event "reset".
+        The watch connects when the iteration begins, and from then on resumes after any outage.
+        `previous` adds the previous value to each event. `from_now` leaves out the existing keys.
+        `after` resumes after the event with that Event.id.
+
+        A watch that has missed changes yields the event "reset". With `from_now` or `after`, it
+        raises NotApplied with the code "watch-gap" instead.
         """
         start = "now" if from_now else None
         query: Query = {"key": key, "prefix": prefix, "from": start, "previous": previous}
@@ -202,8 +210,9 @@ class Client:
     ) -> AbstractContextManager[Lock]:
         """Hold a lock during a `with` block. It is not reentrant. Waiters get it in order.
 
-        It is free `ttl` after its holder has died, or has failed to release it. `holder` tells
-        others who has it. Entering raises LockHeld after `wait`; leaving may raise LockLost.
+        If the holder dies or fails to release the lock, the lock becomes free after `ttl` seconds.
+        `holder` tells other processes who has the lock. Entering the block raises LockHeld if the
+        lock is not acquired within `wait` seconds. Leaving it raises LockLost if the lock was lost.
         """
         return hold(self._transport, name, ttl, wait, holder)
 

@@ -35,14 +35,14 @@ def if_given(name: str, value: V, advice: str = "") -> V | None:
 
 @dataclass(frozen=True)
 class Item:
-    """A key with its value. Where a reply has no value or revision, they are b"" and 0."""
+    """A key with its value. If the reply has no value or revision, they are b"" and 0."""
 
     key_bytes: bytes
     value: bytes = b""
     revision: int = 0
     ttl: float | None = None  # seconds left, if it was stored with a ttl
     expires_at: datetime | None = None
-    is_prefix: bool = False  # in a listing with a delimiter: all keys that begin with this one
+    is_prefix: bool = False  # in a listing with a delimiter: the key is the common prefix of a group
 
     @property
     def key(self) -> str:
@@ -62,12 +62,12 @@ def to_bytes(data: Data) -> bytes:
 
 
 def key_path(key: Data) -> str:
-    # Otherwise the keys "." and ".." would be taken for directories.
+    # Escape dots, because the keys "." and ".." would otherwise be treated as directories.
     return "/v1/kv/" + quote(to_bytes(key), safe="").replace(".", "%2E")
 
 
 def milliseconds(seconds: float) -> int:
-    return math.ceil(seconds * 1000)  # a key must not expire early
+    return math.ceil(seconds * 1000)  # round up, because a key must not expire early
 
 
 def timestamp(moment: datetime) -> str:
@@ -105,7 +105,7 @@ def read_json(response: httpx.Response) -> Json:
 
 
 def read_revision(response: httpx.Response) -> int:
-    response.read()  # to keep the connection
+    response.read()  # drain the body so that the connection can be reused
     return int(response.headers["ETag"].strip('W/"'))
 
 
@@ -121,7 +121,10 @@ def read_item(key: Data, response: httpx.Response) -> Item:
 
 
 def read_lines(response: httpx.Response) -> Iterator[str]:
-    """Yield complete lines. iter_lines of httpx also yields a cut one, and splits at U+0085."""
+    """Yield only complete lines.
+
+    httpx's iter_lines is unsuitable: it also yields a truncated last line, and splits at U+0085.
+    """
     rest = b""
     for chunk in response.iter_bytes():
         *lines, rest = (rest + chunk).split(b"\n")

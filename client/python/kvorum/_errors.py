@@ -25,8 +25,8 @@ class NotApplied(KvorumError):
 class UnknownOutcome(KvorumError):
     """The write may have taken effect, or may still do so.
 
-    To find out, repeat the call with `idempotency_key`. The repetition must end within two
-    minutes of the start of the first call: later, the write may run twice.
+    To find out, repeat the call and pass this error's `idempotency_key`. The repeated call must
+    finish within two minutes of the start of the first call. After that, the write may run twice.
     """
 
     def __init__(self, code: str, detail: str, idempotency_key: str = "") -> None:
@@ -35,7 +35,7 @@ class UnknownOutcome(KvorumError):
 
 
 class ConditionFailed(NotApplied):
-    """The condition of a write did not hold. `revision` is that of the key, or 0 if absent."""
+    """The condition of a write did not hold. `revision` is the key's revision, or 0 if it is absent."""
 
     def __init__(self, code: str, detail: str, revision: int = 0) -> None:
         super().__init__(code, detail)

@@ -36,7 +36,10 @@ def scan(
 def fetch_page(
     transport: Transport, query: Query, timeout: float | None = None
 ) -> tuple[list[Json], Json]:
-    """Return the entries and the last line. A page is read whole, so a retry repeats no key."""
+    """Return the entries of one page and its last line.
+
+    The whole page is read before it is returned, so that a retry never yields a key twice.
+    """
 
     def read(response: httpx.Response) -> tuple[list[Json], Json]:
         *entries, end = map(json.loads, read_lines(response))

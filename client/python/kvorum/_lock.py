@@ -1,4 +1,4 @@
-"""Locks, with the keys, values and queue of the Go package client/lock."""
+"""Locks. They use the same keys, values and queue as the Go package client/lock."""
 
 import json
 import os
@@ -18,7 +18,8 @@ from ._transport import Query, Request, Transport, backoff
 # Times are in seconds.
 MIN_TTL = 0.1
 TICKET_TTL = 5.0
-QUEUE_TIMEOUT = 2.0  # a listing needs all shards, but a lock must work as long as its own does
+# Listing the queue needs all shards, but a lock must keep working as long as its own shard works.
+QUEUE_TIMEOUT = 2.0
 MAX_POLL_INTERVAL = 0.25
 CLEANUP_TIMEOUT = 2.0  # to delete the key after an acquisition has failed
 
@@ -44,8 +45,9 @@ class Lock:
     """A lock that was acquired by Client.lock.
 
     `token` is a fencing token: it is higher than those of all earlier holders.
-    `condition` holds in a transaction as long as nobody else can have the lock.
-    `lost` is set when a tenth of the ttl is left without a renewal, or the lock is gone.
+    `condition` is a comparison for transactions. It holds as long as nobody else can have the lock.
+    `lost` is an event that is set when the lock is gone, or when renewals have failed for so long
+    that only a tenth of the ttl is left.
     """
 
     def __init__(self, transport: Transport, condition: Compare, ttl: float) -> None:
@@ -54,7 +56,7 @@ class Lock:
         self.lost = LostEvent()
         self._transport = transport
         self._ttl = ttl
-        self._renewed = time.monotonic()  # before the request, so the key outlives our deadline
+        self._renewed = time.monotonic()  # taken before the request, so the key outlives our deadline
 
     def _time_left(self) -> float:
         return self._renewed + 0.9 * self._ttl - time.monotonic()
@@ -70,7 +72,7 @@ class Lock:
     def _keep_renewing(self) -> None:
         ttl = self._ttl
         while not self.lost.wait(max(self._renewed + ttl / 3 - time.monotonic(), ttl / 20)):
-            with suppress(KvorumError):  # it is repeated until the deadline
+            with suppress(KvorumError):  # the loop retries until the lock's deadline
                 if not self._renew(ttl / 4):
                     self.lost.set()
 
@@ -85,22 +87,26 @@ class Lock:
             return False  # the parent still holds the lock
         was_held = not self.lost.is_set() and self._time_left() > 0
         self.lost.set()
-        with suppress(KvorumError):  # then the key expires
+        with suppress(KvorumError):  # if the deletion fails, the key expires
             deletion, timeout = Delete(self.condition.key), min(self._ttl, timeout)
             reply = transact(self._transport, [self.condition], [deletion], timeout=timeout)
-            # After the deadline the key may have expired during this call.
+            # A missing key means that the lock was lost, unless the deadline has passed by now:
+            # then the key may simply have expired during this call.
             return was_held and (reply.succeeded or self._time_left() <= 0)
         return was_held
 
 
 class Waiter:
-    """A place in the queue of a lock. It decides only who tries next, so errors are ignored."""
+    """One caller in the queue of a lock.
+
+    The queue only decides who tries to take the lock next, so its errors are ignored.
+    """
 
     def __init__(self, transport: Transport, key: str) -> None:
         self._transport = transport
         self._key = key.encode()
         self._ticket = b""
-        self._next_number = 0  # 0: not known
+        self._next_number = 0  # the number for a new ticket; 0 until the queue has been listed
         self._store_at = 0.0
 
     def has_turn(self) -> bool:
@@ -116,7 +122,7 @@ class Waiter:
             self._next_number = max(numbers, default=0) + 1
         if numbers or not self._ticket:
             return not numbers
-        # Polling with reads puts nothing into the log.
+        # Poll with a read, because a failed write would add an entry to the Raft log.
         return transact(self._transport, [], [Get(self._key)]).results == [None]
 
     def keep_place(self) -> None:
@@ -152,7 +158,7 @@ def hold(transport: Transport, name: str, ttl: float, wait: float, holder: str) 
     except BaseException:
         waiter.leave()
         raise
-    # Each has its own thread: a request that hangs must delay neither the block nor `lost`.
+    # Each task has its own thread, so that a hanging request delays neither the block nor `lost`.
     tasks = waiter.leave, lock._keep_renewing, lock._await_deadline
     threads = [threading.Thread(target=task, daemon=True) for task in tasks]
     try:
@@ -174,11 +180,11 @@ def try_lock(transport: Transport, key: str, ttl: float, holder: str) -> Lock | 
     lock = Lock(transport, Compare(key, value=value), ttl)
     try:
         lock.token = transport.call(request, read_revision)
-        if lock._time_left() < ttl / 2:  # the reply took long
+        if lock._time_left() < ttl / 2:  # the reply took so long that the lock needs a renewal
             lock._renew()
     except ConditionFailed:
         return None
-    except BaseException:  # the key may be there, also after Ctrl-C
+    except BaseException:  # the key may have been created, even if Ctrl-C interrupted the call
         lock._release(CLEANUP_TIMEOUT)
         raise
     if lock._time_left() < ttl / 2:

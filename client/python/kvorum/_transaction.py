@@ -75,7 +75,7 @@ class Put(_Expiring):
 
 @dataclass(frozen=True)
 class Increment(_Expiring):
-    """Add to a counter. A sum beyond `min` or `max` refuses the whole transaction."""
+    """Add to a counter. If the sum is below `min` or above `max`, the whole transaction is refused."""
 
     _op = "increment"
     by: int = 1
@@ -88,8 +88,9 @@ class Increment(_Expiring):
 class TransactionResult:
     """`succeeded` says whether all comparisons held.
 
-    `results` has an Item for each executed operation, or None for a key that was not found. It is
-    None itself if the transaction can write and its first reply was lost: nodes keep no results.
+    `results` has one element for each executed operation: an Item, or None if the key was not found.
+    `results` itself is None if the transaction contains writes and the client had to retry it after
+    a lost reply, because nodes do not store the results.
     """
 
     succeeded: bool

@@ -25,10 +25,10 @@ FIRST_ATTEMPT_TIMEOUT = 2.0
 MAX_SILENCE = 15.0  # a node answers, or sends a heartbeat, within 10 s
 KEY_LIFETIME = 100.0  # nodes keep an idempotency key for at least 120 s
 
-# Nodes store these refusals of a single write under its idempotency key.
+# Nodes record these refusals of a single write under its idempotency key, so they cover all attempts.
 RECORDED = {"precondition-failed", "not-found", "not-a-number", "number-out-of-range"}
 RETRY_STATUSES = {408, 421, 429, 500, 502, 503, 504}
-# Nodes and proxies send these for the form or the token of a request, before executing it.
+# Nodes and proxies reject a malformed or unauthorized request with these, before executing it.
 INVALID_STATUSES = {400, 401, 403, 405, 413, 414, 422, 431}
 
 
@@ -40,9 +40,9 @@ class Request:
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
     write: bool = False
-    idempotency_key: str | None = None  # the caller's own
-    timeout: float | None = None  # in place of the client's
-    stream: bool = False  # the body has no end
+    idempotency_key: str | None = None  # set only if the caller supplied an idempotency key
+    timeout: float | None = None  # overrides the client's timeout
+    stream: bool = False  # the reply is an endless stream
     stop: threading.Event | None = None  # once it is set, there is no further attempt
 
     def as_write(self, idempotency_key: str) -> "Request":
@@ -78,14 +78,14 @@ class Failure(Exception):
 
 
 class Attempts:
-    """What the attempts of one call have shown, and what follows from it."""
+    """Tracks the failed attempts of one call, and decides on retries and on the final outcome."""
 
     def __init__(self, request: Request, timeout: float, endpoints: int) -> None:
         self.idempotency_key = request.idempotency_key or uuid.uuid4().hex
         self._request = request
         self._endpoints = endpoints
         self._deadline = time.monotonic() + timeout
-        # The wall clock goes on while this machine is suspended.
+        # Use the wall clock, because the monotonic clock may stop while this machine is suspended.
         self._key_deadline = time.time() + KEY_LIFETIME
         self._failures: list[Failure] = []
         self._timeouts = 0
@@ -98,7 +98,7 @@ class Attempts:
         return max(min(first * 2.0**self._timeouts, self._time_left()), 0.001)
 
     def wait_for_retry(self, failure: Failure, took: float) -> bool:
-        """Wait until the next attempt is due. Return False if there is none."""
+        """Wait until the next attempt is due. Return False if the call should give up."""
         self._failures.append(failure)
         self._timeouts += isinstance(failure.__cause__, httpx.TimeoutException)
         count = len(self._failures)
@@ -108,7 +108,8 @@ class Attempts:
         pause = backoff(count)
         if failure.status == 429 or count >= self._endpoints and not misconfigured:
             pause = max(pause, min(failure.retry_after, self._time_left() / 2))
-        # An attempt that is cut off before a node can refuse it makes the outcome unknown.
+        # Retry a write only if the time left lets a node refuse it again. If the deadline interrupted
+        # the attempt, a write that is now known to be not applied would get an unknown outcome.
         needed = took + 0.1 if self._request.write and self._is_not_applied() else 0
         if pause + needed >= self._time_left():
             return False
@@ -153,7 +154,7 @@ class Transport:
         self._endpoints = list({url.netloc: url for url in urls}.values())
         self._preferred = 0
         self._timeout = timeout
-        self._cluster: dict[str, str] = {}  # a header, from the first reply on
+        self._cluster: dict[str, str] = {}  # the Kvorum-Cluster header, learned from the first reply
         self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else None
         self._tls = tls
         self._closed = False
@@ -189,7 +190,7 @@ class Transport:
             pool.close()
 
     def call(self, request: Request, read: Callable[[httpx.Response], T]) -> T:
-        """Send a request until `read` returns. `read` may raise Failure for another attempt."""
+        """Send a request until `read` returns. `read` may raise Failure to fail the attempt."""
         attempts = Attempts(request, request.timeout or self._timeout, len(self._endpoints))
         endpoint = self._endpoints[self._preferred]
         while True:
@@ -203,7 +204,7 @@ class Transport:
                     raise attempts.error() from failure.__cause__
 
     def leave(self, url: httpx.URL) -> httpx.URL:
-        """Let later calls avoid the endpoint of a URL, and return the next one."""
+        """Make later calls avoid the endpoint of a URL, and return the next endpoint."""
         index = [endpoint.netloc for endpoint in self._endpoints].index(url.netloc)
         following = (index + 1) % len(self._endpoints)
         if self._preferred == index:
@@ -244,7 +245,7 @@ class Transport:
                 detail = f"{endpoint}: {error}: give the output of 'kvorum secret ca' as ca_cert"
                 raise Failure("bad-certificate", detail, may_be_applied=False) from error
             raise Failure("no-reply", f"{endpoint}: {error}", may_be_applied=False) from error
-        except httpx.LocalProtocolError:  # its text may have the token
+        except httpx.LocalProtocolError:  # hide this error, because its text may contain the token
             raise ValueError("use visible ASCII in tokens, ids and idempotency keys") from None
         except (httpx.RequestError, OSError, ValueError, LookupError) as error:
             raise Failure("no-reply", f"{endpoint}: {error!r}") from error
@@ -266,7 +267,8 @@ def read_failure(response: httpx.Response) -> Failure:
         return Failure("no-reply", detail, status not in INVALID_STATUSES, status)
     problem = response.json()
     code, wait = problem["code"], response.headers.get("Retry-After", "")
-    # For these a node says "unknown" only because it cannot know of earlier attempts.
+    # With these errors, this attempt was not applied. A node reports "unknown" only because it
+    # cannot rule out earlier attempts, which the client tracks on its own.
     refused = code in ("overloaded", "transaction-conflict") or status in (503, 507)
     may_be_applied = outcome != "not-applied" and not refused
     detail = problem.get("detail") or problem["title"]

@@ -18,14 +18,14 @@ from ._transport import Query, Request, Transport, backoff
 class Event:
     """An event of a watch. The item of "ready" and "reset" is empty.
 
-    "ready": all keys that were there at the beginning have come.
-    "reset": changes were missed. Forget all keys: the present ones follow, then "ready".
+    "ready": all keys that existed at the start of the watch have been delivered.
+    "reset": changes were missed. Discard your copy of the keys. The current keys follow, then "ready".
     """
 
     kind: Literal["put", "deleted", "expired", "ready", "reset"]
     item: Item = Item(b"")
     previous: Item | None = None
-    id: str = ""  # for `after`; it may be empty before "ready"
+    id: str = ""  # pass it as `after` to resume a watch; it may be empty before "ready"
 
 
 class Watch(Iterator[Event]):
@@ -56,12 +56,12 @@ class Watch(Iterator[Event]):
         if self._stream.is_inherited():
             return  # the connection belongs to the parent
         self._stream.close()
-        with suppress(ValueError):  # another thread iterates, and ends by itself
+        with suppress(ValueError):  # another thread is iterating, and will notice the close
             self._events.close()
 
 
 class Stream:
-    """The events of one connection after the other."""
+    """The events of one watch, across its successive connections."""
 
     def __init__(self, transport: Transport, query: Query, after: str) -> None:
         self._transport = transport
@@ -107,7 +107,7 @@ class Stream:
             self.closed.wait(backoff(failures))
 
     def _connect(self) -> httpx.Response:
-        # close shuts the socket down, so no other request may get it.
+        # Keep this connection out of the pool, because close() shuts its socket down.
         headers = {"Connection": "close"} | ({"Last-Event-ID": self._id} if self._id else {})
         request = Request("GET", "/v1/watch", self._query, headers, stream=True, stop=self.closed)
         response = self._transport.call(request, lambda response: response)

@@ -42,7 +42,7 @@ func Client() (*client.Client, error) {
 	return client.New(client.Config{
 		Endpoints:       endpoints,
 		AutoIdempotency: true,
-		// Without this a watch tries for ever, and says nothing, while no node runs.
+		// Without this timeout, a watch would retry silently forever if no node is running.
 		Retry: client.RetryPolicy{UnreachableTimeout: 3 * time.Second},
 	})
 }

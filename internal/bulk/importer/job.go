@@ -170,7 +170,8 @@ func (j *Job) save() error {
 	return state.save(j.options.Progress, size, sum)
 }
 
-// refuse reports a line that will never be stored. After ten reports it only counts.
+// refuse reports a line that will never be stored. Only the first ten such lines are printed; later
+// lines are only counted.
 func (j *Job) refuse(line importLine, reason string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -17,23 +17,23 @@ import (
 )
 
 // sameKeysFor limits how long after an interruption a resumed import reuses the idempotency keys of
-// the previous run. Within this time, the servers recognize lines that are sent again by their
-// numbers. Later, the servers may have forgotten the keys, or the user may have edited the rest of
-// the file. So the resumed import then uses new idempotency keys.
+// the previous run. Within this time, the servers recognize resent lines by their idempotency
+// numbers. Later, the servers may have forgotten the idempotency keys, or the user may have edited
+// the rest of the file, so the resumed import uses new idempotency keys.
 const sameKeysFor = 5 * time.Minute
 
 // State is the progress file: all lines up to Line, which end at Offset, are stored or were
 // refused for good.
 type State struct {
 	ImportID  string    `json:"import_id"`
-	ClusterID string    `json:"cluster_id"` // has the lines; "": none has answered
+	ClusterID string    `json:"cluster_id"` // the cluster that received the lines; "" if none has answered yet
 	Lanes     int       `json:"lanes"`      // see importLine
 	AsLines   bool      `json:"lines"`
 	Line      int64     `json:"line"`
 	Offset    int64     `json:"offset"`
 	Stored    int64     `json:"stored"`
 	Refused   int64     `json:"refused"`
-	Since     time.Time `json:"since"` // nothing behind Line was sent before
+	Since     time.Time `json:"since"` // no line after Line was sent before this time
 	HeadBytes int64     `json:"head_bytes"`
 	HeadSum   string    `json:"head_sha256"`
 }
@@ -78,7 +78,9 @@ func (s State) RequireCluster(config *client.Config) {
 	config.Header.Add(wire.HeaderCluster, s.ClusterID)
 }
 
-// checkCluster tells at once of another cluster, also if no line is left. Any request shows it.
+// checkCluster returns an error if the progress file belongs to an import into a different cluster.
+// It sends an arbitrary read, so that the mismatch is reported at once, even if no line is left to
+// import.
 func (s State) checkCluster(ctx context.Context, kv *client.Client, path string) error {
 	if s.ClusterID == "" {
 		return nil
@@ -107,8 +109,8 @@ func (s State) save(path string, headBytes int64, headSum string) error {
 type tracker struct {
 	mu      sync.Mutex
 	current State
-	marks   []mark // lines from the first that is not done
-	first   uint64 // sequence of marks[0]
+	marks   []mark // the lines that have been read, starting with the first line that is not done
+	first   uint64 // the sequence number of marks[0]
 }
 
 type mark struct {

@@ -17,23 +17,24 @@ import (
 
 const (
 	maxImportLine = 100 << 20 // bytes
-	headBytes     = 64 << 10  // length of the beginning of a file, which identifies it
+	headBytes     = 64 << 10  // the progress file identifies the input by a checksum of this many initial bytes
 )
 
-// importLine is one line of the file. Its key determines its lane. The lines of a lane are stored
-// in order, with their numbers, under one idempotency key. So the servers need only one row per
-// lane to recognize repeated lines.
+// importLine is one line of the file. A hash of its key assigns it to a lane. The lines of a lane
+// are stored in order and share one idempotency key, with their line numbers as idempotency
+// numbers. So the servers need to remember only the last number of each lane to recognize repeated
+// lines.
 type importLine struct {
 	number   int64 // from 1
 	lane     int
-	end      int64 // offset behind it
+	end      int64 // the byte offset after the line
 	sequence uint64
 	key      []byte
 	value    []byte
 	ttl      uint64    // ms; 0: none
 	deadline time.Time // zero: none
-	ownKey   bool      // goes under an idempotency key of its own
-	unknown  bool      // was sent before, and may have been stored or still be
+	ownKey   bool      // the line is sent with its own idempotency key instead of its lane's
+	unknown  bool      // an earlier attempt had an unknown outcome, so the line may have been stored or may still be
 }
 
 // badLine is the error for a line that cannot be parsed.
@@ -45,7 +46,7 @@ func (b *badLine) Error() string { return b.reason }
 type source struct {
 	in      *bufio.Reader
 	asLines bool
-	hinted  bool // told that there is --lines
+	hinted  bool // the hint about --lines has been given
 	number  int64
 	offset  int64
 	mu      sync.Mutex

@@ -11,14 +11,14 @@ import (
 	"github.com/kvorum/kvorum/internal/bulk"
 )
 
-// explainWaitAfter is the time without progress after which an import says why it waits. Most
-// problems of a cluster are shorter.
+// explainWaitAfter is how long an import must make no progress before it prints why it is waiting.
+// Most cluster problems resolve sooner.
 const explainWaitAfter = 2 * time.Second
 
-// sayWhyItWaits prints what the import waits for, once for each kind of problem. Other commands end
-// with such an error. An import continues, because the restart of a node should not stop the import
-// of a long file. result is a result that requires a retry. err is the error of the whole request,
-// if it failed. since is the time since the last line was stored.
+// sayWhyItWaits prints why the import is waiting, once for each problem code. Other commands would
+// fail with such an error, but an import keeps retrying, because a node restart should not abort
+// the import of a long file. result is a result that requires a retry. err is the error of the
+// whole request, if it failed. since is the time since the last line was stored.
 func (j *Job) sayWhyItWaits(ctx context.Context, result wire.BatchResult, err error, since time.Duration) {
 	code, reason, lasting := wire.Code(""), "", false
 	if result.Problem != nil {

@@ -15,8 +15,8 @@ import (
 const (
 	// importLinger is how long a batch that is not full waits for another line.
 	importLinger = 2 * time.Millisecond
-	// ownKeysFor is how long each line gets its own idempotency key after the servers had no space
-	// for the sequenced key of a lane.
+	// ownKeysFor is how long a worker gives each line its own idempotency key after the servers
+	// have reported that they have no space for the lane's shared idempotency key.
 	ownKeysFor = 10 * time.Second
 )
 
@@ -117,7 +117,7 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 			progress, round = time.Now(), 0
 		}
 		left = again
-		if ctx.Err() != nil { // the job tells why
+		if ctx.Err() != nil { // the job reports the cause
 			if w.unknown {
 				w.job.unknownOutcome.Store(true)
 			}
@@ -135,9 +135,10 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 	}
 }
 
-// sortResults marks lines as stored or refused, and returns those that must be sent again. cause is
-// the first result of these that a different idempotency key does not solve. Results after it may
-// only say that an earlier line is missing.
+// sortResults marks lines as stored or refused, and returns the lines that must be sent again.
+// cause is the first failure among these lines that switching to another idempotency key does not
+// fix. It is the informative failure, because later results may say only that an earlier line is
+// missing.
 func (w *importWorker) sortResults(lines []importLine, results []wire.BatchResult) (again []importLine, cause wire.BatchResult) {
 	for i, line := range lines {
 		r := results[i]
@@ -159,8 +160,9 @@ func (w *importWorker) sortResults(lines []importLine, results []wire.BatchResul
 }
 
 // repeat prepares a line to be sent again. If other clients have used up the servers' space for
-// sequenced idempotency keys, the line gets its own key without a number, for which there is
-// separate space. A line may change its key only if no earlier copy of it can still be stored.
+// numbered idempotency keys, the line gets its own unnumbered idempotency key, for which the
+// servers have separate space. A line may change its idempotency key only if no earlier attempt can
+// still store it.
 func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
 	if r.Outcome == wire.Unknown {
 		w.unknown, line.unknown = true, true
@@ -171,7 +173,7 @@ func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
 	switch r.Problem.Code {
 	case wire.CodeIdempotencyFull:
 		line.ownKey, w.ownKeys = true, time.Now().Add(ownKeysFor)
-	case wire.CodeIdempotencyGap: // the line before it in its slot was refused, maybe for that reason
+	case wire.CodeIdempotencyGap: // the previous line in the same slot was refused, perhaps because the space was used up
 		line.ownKey = time.Now().Before(w.ownKeys)
 	}
 	return line
@@ -215,8 +217,8 @@ func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.Bat
 	return []wire.BatchResult{result}, nil
 }
 
-// idempotencyKey returns the key of the line's lane with the line's number, or the line's own key.
-// A resumed import uses the same keys.
+// idempotencyKey returns the idempotency key of the line's lane together with the line number, or
+// the line's own idempotency key and 0. A resumed import computes the same values.
 func (w *importWorker) idempotencyKey(line importLine) (key string, number uint64) {
 	key = "import-" + w.job.id + "-" + strconv.Itoa(line.lane)
 	if line.ownKey {

@@ -14,8 +14,9 @@ import (
 )
 
 // checkUndisturbed returns an error if a client has written to the cluster since the restore began.
-// The servers refuse to restore a key into a shard that a client wrote to, but no key may have been
-// left for that shard. It also refuses to be prepared again.
+// A shard that a client has written to refuses further restored keys, but that goes unnoticed if
+// the shard had already received all its keys. Such a shard also refuses PrepareRestore, so calling
+// it again detects the write.
 func (j *Job) checkUndisturbed(ctx context.Context) error {
 	err := j.kv.PrepareRestore(ctx, j.baseRevision)
 	if errors.Is(err, client.ErrConflict) {

@@ -84,7 +84,7 @@ func (j *Job) checkTokenNames(ctx context.Context, tokens []wire.Token) error {
 func (j *Job) Run(ctx context.Context, in io.Reader, size int64) error {
 	err := j.storeKeys(ctx, in, size, j.backup.SHA256())
 	if ctx.Err() != nil {
-		return errors.New("interrupted; run the same command again to go on")
+		return errors.New("interrupted; run the same command again to continue")
 	}
 	if err != nil {
 		return fmt.Errorf("restore stopped: %w", err)
@@ -92,7 +92,8 @@ func (j *Job) Run(ctx context.Context, in io.Reader, size int64) error {
 	if err := j.checkUndisturbed(ctx); err != nil {
 		return err
 	}
-	// Last, so that applications cannot use a cluster that has only some of the keys.
+	// Restore the tokens last, so that applications cannot use a cluster that has only some of the
+	// keys.
 	for _, token := range j.backup.Header.Tokens {
 		if err := j.kv.RestoreToken(ctx, token); err != nil {
 			return fmt.Errorf("all keys are stored, but not all access tokens; run the same command again: %w", err)

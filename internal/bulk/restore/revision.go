@@ -13,9 +13,10 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// A restored cluster counts its revisions from the time of the restore, in microseconds since 1970.
-// No shard takes a million writes a second, so the revisions of all earlier clusters are behind the
-// clock, whatever they did after the backup. The time reaches wire.MaxBaseRevision in 2112.
+// A restored cluster starts its revisions at the time of the restore, in microseconds since 1970.
+// No shard executes a million writes per second, so revisions grow more slowly than this clock. The
+// new revisions are therefore higher than those of all earlier clusters, even if these kept running
+// after the backup. The clock reaches wire.MaxBaseRevision in the year 2112.
 
 // toleratedClockSkew is how far the time of a backup may be ahead of this machine's clock.
 const toleratedClockSkew = time.Minute
@@ -47,8 +48,8 @@ func baseRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 	return lowest + (sum-lowest)%store.RestoreStep, nil
 }
 
-// awaitClock waits about a second at most, until the clock has passed a revision that was taken
-// from it. Otherwise the next restore could get a lower one.
+// awaitClock waits until the clock has passed a base revision that was derived from it, which takes
+// about a second at most. Without the wait, the next restore could get a lower base revision.
 func awaitClock(ctx context.Context, revision uint64) {
 	if ahead := time.Until(time.UnixMicro(int64(revision))); ahead <= store.RestoreStep*time.Microsecond {
 		await.Sleep(ctx, ahead)

@@ -18,12 +18,12 @@ type Log struct {
 	writer  *Writer
 	level   slog.LevelVar
 	json    atomic.Bool
-	plain   *handler // without summing up
+	plain   *handler // writes every message, without summarizing repeats
 	repeats *repeats
 }
 
-// New makes a log on out, with messages of slog.LevelInfo and above, as text. stuck is as for
-// NewWriter. Close ends its goroutine.
+// New creates a log that writes messages of slog.LevelInfo and above to out, as text. See NewWriter
+// for stuck. Call Close to stop the log's goroutine.
 func New(out io.Writer, stuck func(bool)) *Log {
 	l := &Log{}
 	l.writer = NewWriter(out, l.droppedLines, stuck)
@@ -38,12 +38,12 @@ func (l *Log) Set(level slog.Level, json bool) {
 	l.json.Store(json)
 }
 
-// Logger gives the logger for all parts of the server. It sums up messages that repeat, unless the
-// level is slog.LevelDebug or lower.
+// Logger returns the logger for all parts of the server. It summarizes repeated messages, unless
+// the level is slog.LevelDebug or lower.
 func (l *Log) Logger() *slog.Logger { return slog.New(repeatHandler{l.plain, l.repeats}) }
 
-// Answer writes a message at slog.LevelInfo whatever level was chosen, unless that is LevelOff: the
-// reply to an operator.
+// Answer logs a reply to an operator's action. The message has slog.LevelInfo, but is written at
+// every configured level except LevelOff.
 func (l *Log) Answer(message string, attributes ...any) {
 	if l.level.Level() == LevelOff {
 		return
@@ -53,13 +53,15 @@ func (l *Log) Answer(message string, attributes ...any) {
 	_ = l.plain.Handle(context.Background(), r) // a Writer does not fail
 }
 
-// Writer is the way to the output for text that is no message. The same bounds hold for it.
+// Writer returns the underlying Writer, for raw text that is not a log message. The same limits on
+// waiting and queueing apply.
 func (l *Log) Writer() *Writer { return l.writer }
 
-// SumUp writes now what was summed up until now, so that it does not follow a last message.
+// SumUp writes the pending summaries of repeated messages now. Call it before a final message, so
+// that no summary appears after that message.
 func (l *Log) SumUp() { l.repeats.flush() }
 
-// Close writes what was summed up and brings out what waits, for at most limit.
+// Close writes the pending summaries and flushes the queue, waiting for at most limit.
 func (l *Log) Close(limit time.Duration) {
 	l.SumUp()
 	l.writer.Close(limit)

@@ -12,10 +12,11 @@ import (
 const (
 	// repeatWindow is the time over which messages of one kind are counted.
 	repeatWindow = 10 * time.Second
-	// repeatFirst messages of a kind are written at once. Of the others in the same window only the
-	// last one is written.
+	// repeatFirst is how many messages of one kind are written immediately. Of the remaining
+	// messages in a window, only the last is written, together with their count.
 	repeatFirst = 5
-	// mostKinds bounds the memory. Beyond it messages are distinguished by their text alone.
+	// mostKinds limits the number of kinds that are tracked, to bound memory. Beyond this number,
+	// messages are grouped only by their level and text.
 	mostKinds = 1000
 )
 
@@ -37,16 +38,16 @@ func newRepeats() *repeats {
 type kind struct {
 	level   slog.Level
 	message string
-	about   string // what the message is about, if that has few values
+	about   string // values of the attributes that kindOf selects
 }
 
-// repeated is what is known of one kind in the present window.
+// repeated is the state of one kind of message in the current window.
 type repeated struct {
-	written   int  // as they came
-	more      int  // not written
-	continues bool // some were not written in the window that ends
+	written   int  // number of messages that were written immediately
+	more      int  // number of messages that were suppressed
+	continues bool // messages were suppressed in this window, so the kind is kept for the next one
 	last      slog.Record
-	to        slog.Handler // of last
+	to        slog.Handler // the handler for last
 }
 
 // kindOf uses only attributes whose values the program chooses. Otherwise clients could create any
@@ -105,10 +106,11 @@ func (s *repeats) endWindow() {
 	write(list)
 }
 
-// flush writes the last message of each kind of which some were not written, with their number.
+// flush writes the last suppressed message of each kind, with the number of suppressed messages.
 func (s *repeats) flush() { write(s.counted()) }
 
-// counted takes out the kinds with messages that were not written, ordered by the last message.
+// counted returns the kinds that have suppressed messages, ordered by the time of their last
+// message, and resets their counts.
 func (s *repeats) counted() (list []repeated) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,8 +147,8 @@ func (h repeatHandler) Handle(ctx context.Context, r slog.Record) error {
 	return nil
 }
 
-// isOfAdministrator reports whether a message has admin=true. Such lines are the audit log, and
-// none may be left out: a flood of others would hide what was changed.
+// isOfAdministrator reports whether a message has the attribute admin=true. These messages form the
+// audit log and are never suppressed. Otherwise a flood of similar messages could hide a change.
 func isOfAdministrator(r slog.Record) (is bool) {
 	r.Attrs(func(a slog.Attr) bool {
 		is = a.Key == "admin" && a.Value.Equal(slog.BoolValue(true))

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// writeWait is how long Write waits until its text is written. Normally it is written by then,
-	// so that the last lines before a crash are not lost.
+	// writeWait is how long Write waits for its text to reach the output. That is normally enough,
+	// so the last lines before a crash are not lost.
 	writeWait = 10 * time.Millisecond
-	// noWaitTime is how long Write does not wait at all after it has waited in vain. So a stuck
-	// output costs callers at most 1 % of their time.
+	// noWaitTime is how long Write skips waiting after a wait has timed out. A stuck output
+	// therefore costs callers at most 1 % of their time.
 	noWaitTime = 100 * writeWait
 	// stuckAfter is how long one write may take until the output counts as stuck. A busy disk may
 	// take some time.
@@ -35,7 +35,7 @@ type Writer struct {
 	started     time.Time
 	dropped     atomic.Uint64 // lines, since the start
 	noWaitUntil atomic.Int64  // nobody waits before this time, in nanoseconds since started
-	wake        chan struct{} // holds one token while there may be something to write
+	wake        chan struct{} // signals that there may be something to write; has a buffer of one
 	closing     chan struct{}
 	ended       chan struct{}
 	once        sync.Once
@@ -43,18 +43,18 @@ type Writer struct {
 	mu struct {
 		sync.Mutex // guards the rest
 		queue      []piece
-		bytes      int    // of queue
+		bytes      int    // total size of the text in queue
 		lost       uint64 // lines dropped since the last notice
-		writing    bool   // a piece is on its way
-		stuck      bool   // it has been for too long
+		writing    bool   // a write to out is in progress
+		stuck      bool   // that write has taken longer than stuckAfter
 	}
 }
 
-// piece is the text of one Write, or the place where lines were dropped.
+// piece is a queue entry: either the text of one Write, or a marker for dropped lines.
 type piece struct {
 	text []byte
-	lost uint64        // lines; above 0: there is no text
-	out  chan struct{} // closed when the text is out
+	lost uint64        // number of dropped lines; if positive, the piece is a marker without text
+	out  chan struct{} // closed when the text has been written
 }
 
 // NewWriter starts a Writer. In place of dropped lines it writes what notice returns for their
@@ -92,7 +92,7 @@ func (w *Writer) put(p piece) bool {
 	defer w.mu.Unlock()
 	capacity := queueBytes
 	if w.mu.lost > 0 {
-		capacity /= 2 // many lines on end are lost then, not every second one
+		capacity /= 2 // once dropping, wait for the queue to half empty, so that there is one gap rather than many
 	}
 	if w.mu.bytes > 0 && w.mu.bytes+len(p.text) > capacity {
 		lines := uint64(bytes.Count(p.text, []byte("\n")))

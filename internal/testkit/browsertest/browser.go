@@ -19,7 +19,7 @@ import (
 // Browser is one tab of a Chromium. Its methods end the test if they fail, so only the
 // goroutine of the test may call them.
 type Browser struct {
-	// Timeout limits each call. It is long, because only a test that fails waits for it.
+	// Timeout limits each call. It is long, because only a failing test waits until it expires.
 	Timeout time.Duration
 
 	t        testing.TB
@@ -27,19 +27,21 @@ type Browser struct {
 	problems *problems
 }
 
-// Start starts a browser that ends with the test. Its window is light, and has 1280 x 800 pixels.
+// Start starts a browser that ends with the test. Its window has a light color scheme and 1280 x
+// 800 pixels.
 func Start(t testing.TB) *Browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(findChromium(t)),
 		chromedp.NoSandbox, // the sandbox does not start as root
 		chromedp.DisableGPU,
-		chromedp.IgnoreCertErrors, // clusters in tests have an authority of their own
+		chromedp.IgnoreCertErrors, // test clusters use their own certificate authority
 		chromedp.WSURLReadTimeout(3*time.Minute))
 	process, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	found := &problems{hosts: map[string]bool{}}
 	tab, closeTab := chromedp.NewContext(process, chromedp.WithListener(found.observe))
 	t.Cleanup(func() { closeTab(); stop() })
-	// A time limit on the first call would end the browser with that call.
+	// The first call has no timeout, because the browser ends when the context of the first call
+	// ends.
 	if err := chromedp.Do(tab); err != nil {
 		t.Fatalf("start Chromium: %v", err)
 	}
@@ -49,7 +51,8 @@ func Start(t testing.TB) *Browser {
 	return b
 }
 
-// For returns the same browser for a subtest. That is much faster than to start another.
+// For returns the same browser for use in a subtest, which is much faster than starting another
+// browser.
 func (b *Browser) For(t testing.TB) *Browser {
 	sub := *b
 	sub.t = t
@@ -97,8 +100,8 @@ func (b *Browser) Reload() {
 	load(b, "reload", chromedp.Reload())
 }
 
-// load repeats an action that loads a page if the machine's network changed meanwhile. Chromium
-// then cancels requests, and other tests add and remove network interfaces.
+// load runs an action that loads a page, and retries it if the machine's network changed meanwhile.
+// Chromium cancels requests when that happens, and other tests add and remove network interfaces.
 func load[T any](b *Browser, what string, action chromedp.Action[T]) {
 	b.t.Helper()
 	const attempts = 5

@@ -30,8 +30,8 @@ func (b *Browser) Click(selector string) {
 	b.click(selector, visible(selector))
 }
 
-// ClickText is Click for an element that shows a text. Buttons and links come first, then the
-// elements with the least other text.
+// ClickText is like Click, but selects an element that shows the given text. It prefers buttons and
+// links, and among the candidates it takes the one with the shortest text.
 func (b *Browser) ClickText(text string) {
 	b.t.Helper()
 	b.click(fmt.Sprintf("%q", text), fmt.Sprintf(`((all, text) => {

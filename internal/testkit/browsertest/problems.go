@@ -14,7 +14,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// problems collects what no page may do.
+// problems collects the things that no page may do: exceptions, policy violations, and requests to
+// unexpected hosts.
 type problems struct {
 	mu    sync.Mutex
 	hosts map[string]bool // those that the test opened

@@ -66,8 +66,8 @@ func quote(text string) string {
 	return string(quoted)
 }
 
-// await evaluates an expression until it is not null. It asks from outside the page, so that it
-// goes on when another page is loaded.
+// await evaluates an expression until it is not null. It polls from outside the page, so that it
+// keeps working when another page is loaded.
 func await[T any](b *Browser, what, expression string) T {
 	b.t.Helper()
 	tick := time.NewTicker(25 * time.Millisecond)
@@ -81,7 +81,8 @@ func await[T any](b *Browser, what, expression string) T {
 			return *value
 		}
 		if time.Now().After(deadline) {
-			// A dialog is at the end of the page, which the message may cut off.
+			// Show only the dialog if one is open, because it comes last in the page and the
+			// message may be truncated before it.
 			shown, _ := try(b, chromedp.Evaluate[string]("(document.querySelector('dialog[open]') ?? document.body).innerText"))
 			b.t.Fatalf("waited %v for %s (last error: %v); the page shows:\n%.4000s", b.Timeout, what, err, shown)
 		}

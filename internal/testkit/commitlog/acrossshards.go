@@ -11,9 +11,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// CheckSplits checks the logs of all shards, in the order of their numbers. Each split that was
-// executed must be one that shard 0 has planned, so no shard is made twice. The slot table may name
-// a new owner only if the split was executed.
+// CheckSplits checks the splits in the logs of all shards, which must be ordered by number. Shard 0
+// must have planned each split that was executed, so that no shard is created twice. The slot table
+// may name a new owner only if the split was executed.
 func CheckSplits(shards []*Replay) error {
 	var planned map[wire.Shard]store.Split
 	executed := map[wire.Shard]bool{}
@@ -41,13 +41,15 @@ func CheckSplits(shards []*Replay) error {
 type transaction struct {
 	decisions []model.Decision
 	unlocks   []model.Unlock
-	// by key that was prepared or committed: whether the comparisons of that command held
+	// held maps each key that was prepared or committed to whether the comparisons of that command
+	// held.
 	held map[string]bool
 }
 
-// CheckTransactions checks the logs of all shards, in the order of their numbers. A transaction is
-// executed only by its first decision, only if all its keys were prepared, and as its comparisons
-// say. Each key gets the write of this decision, once.
+// CheckTransactions checks the transactions in the logs of all shards, which must be ordered by
+// number. Only the first decision of a transaction may execute it. That decision requires that all
+// keys were prepared, and must agree with the comparisons. Each key must get the write that the
+// decision selects, and only once.
 func CheckTransactions(shards []*Replay) error {
 	all := transactions{}
 	for _, r := range shards {
@@ -63,7 +65,7 @@ func CheckTransactions(shards []*Replay) error {
 	return nil
 }
 
-// transactions are by id.
+// transactions maps transaction ids to transactions.
 type transactions map[string]*transaction
 
 func (all transactions) get(id store.TransactionID) *transaction {
@@ -96,7 +98,7 @@ func (all transactions) add(step *Step) {
 	}
 }
 
-// decision is the one that counts.
+// decision returns the first decision, which is the only one that counts.
 func (t *transaction) decision() store.Decision {
 	if len(t.decisions) == 0 {
 		return store.Undecided
@@ -106,7 +108,7 @@ func (t *transaction) decision() store.Decision {
 
 func (t *transaction) checkDecision() error {
 	for i, d := range t.decisions {
-		if d.Decision == store.Abort { // also of a repair that comes after the end
+		if d.Decision == store.Abort { // a repair may also store an abort after the transaction has ended
 			continue
 		}
 		if i > 0 {
@@ -141,9 +143,10 @@ func (t *transaction) checkWrites() error {
 	return nil
 }
 
-// CheckForgetting checks that a decision stays until all its writes are in the logs. Otherwise a
-// write is lost if its shard asks for the decision. The shards are in the order of their numbers.
-// proposed tells when an entry was first sent, on a clock that all shards share.
+// CheckForgetting checks that a decision is kept until all its writes are in the logs. Otherwise a
+// shard that asks for the decision would not find it, and would lose its write. The shards must be
+// ordered by number. proposed returns the time at which an entry was first sent, on a clock that
+// all shards share.
 func CheckForgetting(shards []*Replay, proposed func(shard wire.Shard, index uint64) int64) error {
 	decided, forgotten := map[store.TransactionID]bool{}, map[store.TransactionID]int64{}
 	for _, r := range shards {

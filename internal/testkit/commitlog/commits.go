@@ -30,8 +30,8 @@ func (r *Replay) addCommits(step *Step) error {
 	return nil
 }
 
-// asPut makes a put of a restore command. A restore may be repeated, so it has an idempotency key
-// like any other such write.
+// asPut converts a restore command and its result into a put. A restore may be repeated, so the put
+// gets an idempotency key, like any other write that may be repeated.
 func asPut(c *store.Command, r *store.Result) {
 	c.Kind, c.Revision, c.IdempotencyKey = store.CommandPut, 0, lin.RestoreKey
 	if r.Code == store.OK {
@@ -53,8 +53,9 @@ func kind(c *store.Command) lin.Kind {
 	return lin.Put
 }
 
-// output says what the state machine answered. A refusal for want of ownership, of capacity, or of
-// the same request under the idempotency key says nothing of the key.
+// output converts a result of the state machine for the history. The Result stays empty for
+// refusals that say nothing about the key's state, such as a wrong owner, a full idempotency table,
+// or an idempotency key that was used for a different request.
 func output(c *store.Command, r store.Result) lin.Output {
 	o := lin.Output{Revision: uint64(r.Revision)}
 	switch r.Code {
@@ -65,7 +66,7 @@ func output(c *store.Command, r store.Result) lin.Output {
 	case store.PreconditionFailed:
 		o.Result = lin.PreconditionFailed
 		if c.Kind == store.CommandDelete && c.Condition == store.IfPresent {
-			// histories know it as a plain delete
+			// In a history, this command is an unconditional delete.
 			o.Result = lin.Absent
 		}
 	}

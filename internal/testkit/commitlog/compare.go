@@ -13,8 +13,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// CompareState compares all that a view shows with the model, and returns the first difference. It
-// leaves out index, term and members, as the model does not get Raft's own entries.
+// CompareState compares everything that a view exposes with the model, and returns the first
+// difference. It ignores index, term and members, because the model does not receive Raft's own
+// entries.
 func CompareState(got *store.View, want *model.Shard) error {
 	identity, _ := got.Identity()
 	data, requests := want.Bytes()
@@ -28,7 +29,8 @@ func CompareState(got *store.View, want *model.Shard) error {
 	)
 }
 
-// compareCounts is the part of CompareState whose time does not depend on the size of the state.
+// compareCounts is the cheap part of CompareState. Its running time does not depend on the size of
+// the state.
 func compareCounts(got *store.View, want *model.Shard) error {
 	for slot, revision := range &want.SlotRevisions {
 		if got.SlotRevision(store.Slot(slot)) != revision {
@@ -102,7 +104,7 @@ func compareTransactions(got *store.View, want *model.Shard) error {
 	for _, id := range slices.SortedFunc(maps.Keys(want.Decisions), func(a, b model.DecisionID) int {
 		return cmp.Or(cmp.Compare(a.Slot, b.Slot), bytes.Compare(a.ID[:], b.ID[:]))
 	}) {
-		if d := want.Decisions[id]; len(d.Keys) > 0 { // only the digest shows the others
+		if d := want.Decisions[id]; len(d.Keys) > 0 { // decisions without keys are visible only in the digest
 			wantDecided = append(wantDecided, store.DecidedTransaction{ID: d.ID, Primary: d.Keys[0], Decision: d.Decision, Keys: d.Keys, Since: d.Since})
 		}
 	}
@@ -156,9 +158,9 @@ func sortedValues[K cmp.Ordered, V any](all map[K]V) (values []V) {
 	return values
 }
 
-// CompareEntry applies an encoded entry to a state machine, and returns the first difference from
-// what the model did at this step: in the results, in the changes that watchers get, or in the
-// counts. want is the model after the step.
+// CompareEntry applies an encoded entry to a state machine, and compares the results, the changes
+// that watchers get, and the counts with what the model did in this step. It returns the first
+// difference. want is the model after the step.
 func CompareEntry(machine *store.StateMachine, encoded []byte, step *Step, want *model.Shard) error {
 	before := machine.View()
 	results, err := machine.Apply(step.Index, step.Term, encoded)
@@ -176,7 +178,7 @@ func CompareEntry(machine *store.StateMachine, encoded []byte, step *Step, want 
 		}
 	}
 	if compareCounts(machine.View(), want) != nil {
-		return CompareState(machine.View(), want) // it names the key
+		return CompareState(machine.View(), want) // CompareState gives a more precise error, which names the key
 	}
 	return nil
 }

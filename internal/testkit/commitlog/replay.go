@@ -1,6 +1,6 @@
-// Package commitlog executes the committed log of a shard with the reference model, ../model. This
-// gives the commit order for package linearizability, and the state that a replica must have at
-// each index. Package store executes the same log, and is compared with the model.
+// Package commitlog executes the committed log of a shard with the reference model in ../model.
+// This yields the commit order for package linearizability, and the state that a replica must have
+// at each index. It also executes the same log with package store, and compares the two.
 package commitlog
 
 import (
@@ -18,7 +18,7 @@ import (
 // Entry is a committed entry of a shard's log.
 type Entry struct {
 	Index, Term uint64
-	Type        uint8 // 0: a command; others are raft's own
+	Type        uint8 // 0 for a command; other types are Raft's own entries
 	Data        []byte
 }
 
@@ -35,30 +35,34 @@ type Replay struct {
 	Steps   []Step
 	Commits []lin.Commit
 	Final   *model.Shard // after the last step
-	// SplitSnapshots are what the shard handed to new shards, by the number of the new one.
+	// SplitSnapshots holds the state that the shard handed to each new shard, by the new shard's
+	// number.
 	SplitSnapshots map[wire.Shard]*SplitSnapshot
-	// Difference is the first one between store and the model, at DifferenceIndex; nil: none.
+	// Difference is the first difference between store and the model, or nil. It occurred at
+	// DifferenceIndex.
 	Difference      error
 	DifferenceIndex uint64
 
-	first, cursor *model.Shard        // before the first step; the last result of stateAt
+	first, cursor *model.Shard        // first is the state before the first step; cursor is the last state that stateAt computed
 	machine       *store.StateMachine // nil after a difference
-	compared      int                 // number of steps at the last snapshot
+	compared      int                 // number of steps at the last comparison of the whole state
 }
 
 // SplitSnapshot is the first state of a shard that a split has made.
 type SplitSnapshot struct {
 	model.SplitSnapshot
-	actual *store.SplitSnapshot // nil if store has made none
+	actual *store.SplitSnapshot // the snapshot that package store made; nil if it has made none
 }
 
 // keptChangeBytes is enough for the changes of any one entry.
 const keptChangeBytes = 16 << 20
 
-// New applies entries, which must be all that the shard committed, in order; those that are no
-// commands may be missing. part is from Replay.SplitSnapshots of the parent, or nil if no split has
-// made the shard. An error says that an entry can't be applied: then no node may have applied it
-// either. What was applied before is returned with it.
+// New applies entries, which must be all committed entries of the shard, in order. Entries that are
+// not commands may be missing. part comes from the parent's Replay.SplitSnapshots, and is nil for a
+// shard that was not created by a split.
+//
+// An error means that an entry cannot be applied, so no node may have applied it either. New then
+// also returns the Replay up to that entry.
 func New(shard wire.Shard, part *SplitSnapshot, entries []Entry) (*Replay, error) {
 	r := &Replay{Shard: shard, SplitSnapshots: map[wire.Shard]*SplitSnapshot{}, first: model.New()}
 	if part == nil {
@@ -70,7 +74,7 @@ func New(shard wire.Shard, part *SplitSnapshot, entries []Entry) (*Replay, error
 	return r, r.Append(entries)
 }
 
-// Append goes on with later entries. Its errors are those of New.
+// Append applies further entries. Its errors have the same meaning as those of New.
 func (r *Replay) Append(entries []Entry) error {
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Type != 0 })
 	for i, e := range entries {
@@ -110,8 +114,9 @@ func (r *Replay) apply(e Entry) error {
 	return r.addCommits(&step)
 }
 
-// compare executes the last step with store. The whole state is compared after a split, at the end,
-// and at distances that grow with its size, so that the time for each entry stays constant.
+// compare executes the last step with package store, and compares the outcome with the model. It
+// compares the whole state only after a split, after the last entry, and at intervals that grow
+// with the state's size, so that the average cost per entry stays constant.
 func (r *Replay) compare(e Entry, isLast bool) error {
 	step := &r.Steps[len(r.Steps)-1]
 	if err := CompareEntry(r.machine, e.Data, step, r.Final); err != nil {
@@ -141,8 +146,9 @@ func (r *Replay) compare(e Entry, isLast bool) error {
 	return nil
 }
 
-// compareFuture lets centuries pass for a state machine and its model. No view shows whether a row
-// is scheduled for expiry, and most expiries lie beyond the end of a run.
+// compareFuture advances a state machine and its model by centuries, and checks that the same rows
+// expire. This is needed because a view does not show whether a row is scheduled for expiry, and
+// most rows expire only after the end of a run.
 func compareFuture(machine *store.StateMachine, want *model.Shard) error {
 	const centuries = 1 << 43 // ms
 	step := Step{Index: want.Index + 1, Term: want.Term + 1}
@@ -151,7 +157,8 @@ func compareFuture(machine *store.StateMachine, want *model.Shard) error {
 	return CompareEntry(machine, store.AppendEntry(nil, step.Entry), &step, want)
 }
 
-// continueFromSnapshot does what a replica may do after any entry.
+// continueFromSnapshot replaces the state machine by one that is restored from its snapshot, as a
+// replica may do after any entry, and compares the result with the model.
 func (r *Replay) continueFromSnapshot() error {
 	var snapshot bytes.Buffer
 	if err := r.machine.View().WriteSnapshot(&snapshot); err != nil {
@@ -164,7 +171,8 @@ func (r *Replay) continueFromSnapshot() error {
 	return CompareState(r.machine.View(), r.Final)
 }
 
-// SplitThatMoved returns nil if the shard has not handed the key to another one.
+// SplitThatMoved returns the split by which the shard handed the key to another shard, or nil if
+// there is none.
 func (r *Replay) SplitThatMoved(key string) *SplitSnapshot {
 	return r.SplitSnapshots[r.Final.MovedTo(model.PlaceOf(key))]
 }
@@ -173,8 +181,8 @@ func (r *Replay) SplitThatMoved(key string) *SplitSnapshot {
 // indexes.
 func (r *Replay) StateAt(index uint64) *model.Shard { return r.stateAt(index).Clone() }
 
-// DigestAt returns the digest that a replica must report with this applied index; "" before the
-// first state.
+// DigestAt returns the digest that a replica must report at this applied index. It returns "" for
+// an index before the shard's first state.
 func (r *Replay) DigestAt(index uint64) string {
 	if state := r.stateAt(index); state.Index > 0 && state.Index <= index {
 		return state.Digest()

@@ -1,6 +1,6 @@
-// Package memdir gives tests directories in memory. There fsync costs nothing, so a slow or shared
-// disk cannot make a test slow, or make a timeout expire. What a power loss does to files is tested
-// by the simulator and by jepsen-lite.
+// Package memdir gives tests temporary directories in memory. In memory fsync costs nothing, so a
+// slow or shared disk cannot slow a test down or make a timeout expire. The effects of a power loss
+// on files are tested by the simulator and by jepsen-lite instead.
 package memdir
 
 import (
@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// New is like t.TempDir, but in [Parent]. It is for data: the system may refuse to run a program
-// from there. A benchmark gets t.TempDir itself, since it must measure the disk, too.
+// New is like t.TempDir, but creates the directory in [Parent]. Use it only for data, because the
+// system may refuse to execute a program from there. For a benchmark, New returns t.TempDir(),
+// because a benchmark must measure the disk too.
 func New(t testing.TB) string {
 	t.Helper()
 	if _, benchmark := t.(*testing.B); benchmark {

@@ -14,8 +14,8 @@ import (
 // that write at the same time would wait for each other.
 const bufferBytes = 256 << 10
 
-// latency is how long bytes are under way. Without it virtual time would stand still while two ends
-// keep answering each other, and no timer could end that.
+// latency is how long bytes take to arrive. Without latency, virtual time would stand still while
+// two ends keep answering each other, so no timeout could ever end such an exchange.
 const latency = 250 * time.Microsecond
 
 // stream is one direction of a connection.
@@ -23,7 +23,7 @@ type stream struct {
 	mu             sync.Mutex
 	changed        sync.Cond
 	unread         bytes.Buffer
-	arrival        time.Time // of the first unread byte
+	arrival        time.Time // when the first unread byte becomes readable
 	reader, writer end
 }
 

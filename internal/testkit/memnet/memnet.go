@@ -1,6 +1,6 @@
-// Package memnet is a network in memory, for tests under testing/synctest. There time passes only
-// while all goroutines wait, so a slow machine cannot make a timeout expire. That does not work
-// with sockets: a goroutine that waits for one stops the clock.
+// Package memnet is an in-memory network for tests that run under testing/synctest. In such a test,
+// time passes only while all goroutines wait, so a slow machine cannot make a timeout expire. Real
+// sockets cannot be used, because a goroutine that waits for a socket stops the clock.
 package memnet
 
 import (
@@ -14,11 +14,11 @@ import (
 // backlog is how many connections may wait for Accept. More are refused.
 const backlog = 4096
 
-// Network connects those who dial with those who listen. The zero value is ready for use. Tests
-// may share one, since it picks no port twice.
+// Network connects dialers with listeners. The zero value is ready for use. Tests may share a
+// Network, because it never picks the same port twice.
 type Network struct {
 	mu        sync.Mutex
-	picked    uint16               // how many ports
+	picked    uint16               // number of ports picked so far
 	listeners map[string]*listener // by address
 }
 

@@ -9,9 +9,9 @@ import (
 
 // Link describes how a host is connected, in each direction. The zero value has no limits.
 type Link struct {
-	BytesPerSecond int           // of all connections together; 0: no limit
-	Queue          time.Duration // how long packets wait behind those of others; 0: they take turns
-	Delay          time.Duration // of each packet
+	BytesPerSecond int           // bandwidth that all connections of the host share; 0 means no limit
+	Queue          time.Duration // how long a packet may be queued behind other connections' packets; 0 means that connections take turns
+	Delay          time.Duration // latency added to each packet
 }
 
 // Shaper slows the connections between hosts down. It loses nothing. The zero value is ready for
@@ -29,7 +29,7 @@ type direction struct {
 
 const packetBytes = 1460
 
-// Set changes the link of a host, also for the connections that it has.
+// Set changes the link of a host. The change also affects existing connections.
 func (s *Shaper) Set(host string, link Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

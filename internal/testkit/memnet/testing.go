@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// Test is synctest.Test, but a minute passes after the last cleanup, so that goroutines that wait
-// for a timeout can end. Those that are left then do not fail the test: hashicorp/raft leaves some
-// behind by chance (hashicorp/raft#696).
+// Test is like synctest.Test, but lets a minute pass after the last cleanup, so that goroutines
+// that wait for a timeout can end. Goroutines that remain after that do not fail the test, because
+// hashicorp/raft occasionally leaks some (hashicorp/raft#696).
 //
-// Time stands still while a goroutine computes, is in a system call, or waits for a mutex. A test
-// that waits for time meanwhile hangs: loops must sleep.
+// Time stands still while any goroutine computes, is in a system call, or waits for a mutex. A busy
+// loop that waits for time to pass therefore hangs, so every polling loop must sleep.
 func Test(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	defer func() {

@@ -12,10 +12,12 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// This file is the only one that knows store's formats. No rule of the model depends on it.
+// This is the only file of the model that knows the encodings of package store. No rule of the
+// model depends on it.
 
-// Digest returns the digest that a replica in this state must report, in hexadecimal: the sum,
-// modulo 2^128, of the XXH3-128 hashes of all rows, requests, locks, decisions and parts.
+// Digest returns the digest that a replica in this state must report, in hexadecimal. It is the
+// sum, modulo 2^128, of the XXH3-128 hashes of all rows, requests, locks, decisions and split
+// snapshots.
 func (s *Shard) Digest() string {
 	var sum, term big.Int
 	s.eachRecord(func(r record) {
@@ -25,7 +27,8 @@ func (s *Shard) Digest() string {
 	return fmt.Sprintf("%x", sum.FillBytes(make([]byte, 32))[16:])
 }
 
-// Bytes returns the memory that a replica must count for its data, and for its requests.
+// Bytes returns the memory usage that a replica in this state must report, for its data and for its
+// remembered requests.
 func (s *Shard) Bytes() (data, requests uint64) {
 	const rowOverhead, expiryOverhead = 96, 80
 	n := rowOverhead * (len(s.Rows) + len(s.Locks) + len(s.Decisions))
@@ -73,7 +76,7 @@ type record []byte
 
 const hasTTL, hasDeadline, hasBounds = 1 << 4, 1 << 5, 1 << 6
 
-// fixed appends big-endian numbers of so many bytes.
+// fixed appends each number in big-endian order, using size bytes.
 func (r record) fixed(size int, numbers ...uint64) record {
 	for _, n := range numbers {
 		for i := size - 1; i >= 0; i-- {
@@ -123,7 +126,7 @@ func (r record) write(c *store.Command) record {
 	return r
 }
 
-// bounds also sets their flag in the byte at an index.
+// bounds appends b, unless it is nil, and sets hasBounds in the byte r[flags].
 func (r record) bounds(flags int, b *store.Bounds) record {
 	if b == nil {
 		return r

@@ -6,6 +6,6 @@
 // but no function, method or limit; internal/archtest checks this. When a rule changes, change it
 // in both packages.
 //
-// It leaves out the members of the Raft group, which sim/internal/tap checks, and times above 2^60
-// ms.
+// The model leaves out the members of the Raft group, which sim/internal/tap checks, and times
+// above 2^60 ms.
 package model

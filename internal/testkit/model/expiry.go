@@ -9,10 +9,11 @@ import (
 
 const (
 	minute         = 60_000 // ms
-	maxExpirations = 1000   // rows of each kind for each entry
+	maxExpirations = 1000   // rows that one entry expires, counted separately for times to live and deadlines
 )
 
-// countTime adds what the stopwatch of the entry's own term has gained.
+// countTime advances the replicated clock by the time that the leader's stopwatch has gained since
+// the last reading. A reading from another term than the entry's is ignored.
 func (s *Shard) countTime(now store.Reading) {
 	if now.Term != s.Term {
 		return
@@ -26,7 +27,8 @@ func (s *Shard) countTime(now store.Reading) {
 	}
 }
 
-// expire removes rows at the beginning of an entry, and sets the wall clock.
+// expire removes the rows that are due, and sets the wall clock. It runs at the beginning of each
+// entry.
 func (s *Shard) expire(wallClock, limit uint64) {
 	if limit == 0 || limit > maxExpirations {
 		limit = maxExpirations
@@ -35,7 +37,7 @@ func (s *Shard) expire(wallClock, limit uint64) {
 		end := s.Rows[key].Expires
 		return 0 < end && end <= s.Elapsed && !s.isLocked(key)
 	})
-	if wallClock < s.wallClock { // hidden rows must not come back
+	if wallClock < s.wallClock { // the clock has gone back; remove the hidden rows that would otherwise reappear
 		s.expireFirst(len(s.Rows), func(key string) bool { return s.isHidden(key) && s.Rows[key].Deadline > wallClock })
 	}
 	s.wallClock = wallClock

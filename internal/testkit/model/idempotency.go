@@ -11,18 +11,20 @@ import (
 )
 
 const (
-	requestBytes = 56        // of the capacity that Identity.IdempotencyBytes gives
-	maxNumber    = 1<<40 - 1 // of a write with a sequence number
-	period       = 10_000    // ms; the age of a request counts in these steps
+	requestBytes = 56        // what one request uses of the capacity Identity.IdempotencyBytes
+	maxNumber    = 1<<40 - 1 // highest sequence number of a write
+	period       = 10_000    // granularity of a request's age, in ms
 )
 
-// RequestID is an idempotency key in its scope, the slot.
+// RequestID identifies a request by its idempotency key and its slot, because idempotency keys are
+// unique only within a slot.
 type RequestID struct {
 	Slot store.Slot
 	Key  string
 }
 
-// Request is the first write under an idempotency key; of writes with sequence numbers the last.
+// Request is the remembered write of an idempotency key. This is the first write that used the
+// idempotency key or, for writes with sequence numbers, the latest one.
 type Request struct {
 	command     *store.Command
 	fingerprint [32]byte // only for Digest
@@ -32,7 +34,8 @@ type Request struct {
 	wallSeconds uint64
 }
 
-// share is a part of the capacity for requests.
+// share is the quota of the request capacity that is reserved for one class of writes: sequenced,
+// batched or single.
 type share struct {
 	number     byte
 	sixteenths uint64
@@ -52,8 +55,9 @@ func (s *Shard) requestID(c *store.Command) RequestID {
 	return RequestID{slotOf(string(c.Key)), c.IdempotencyKey}
 }
 
-// once executes a command, but at most once under an idempotency key. Writes with sequence numbers
-// share a key: their numbers must rise, and the write with the number After must not be missing.
+// once executes a command, at most once for each idempotency key. Writes with sequence numbers all
+// use the same idempotency key. Their numbers must increase, and the write with the number c.After
+// must already have been executed.
 func (s *Shard) once(c *store.Command, execute func(*store.Command) store.Result) store.Result {
 	if c.IdempotencyKey == "" {
 		return execute(c)
@@ -97,7 +101,8 @@ func isSameRequest(a, b *store.Command) bool {
 		a.TTL == b.TTL && a.Deadline == b.Deadline && a.Step == b.Step && reflect.DeepEqual(a.Bounds, b.Bounds)
 }
 
-// requestKind is the same for all steps of a transaction.
+// requestKind returns the kind by which requests are compared. All commands of a transaction count
+// as the same kind.
 func requestKind(c *store.Command) store.CommandKind {
 	if c.Transaction != nil {
 		return store.CommandTransact
@@ -105,7 +110,7 @@ func requestKind(c *store.Command) store.CommandKind {
 	return c.Kind
 }
 
-// IdempotencyRow returns what the shard tells about a request, which must be in Requests.
+// IdempotencyRow returns what the shard reports about a request, which must be in Requests.
 func (s *Shard) IdempotencyRow(id RequestID) store.IdempotencyRow {
 	q := s.Requests[id]
 	row := store.IdempotencyRow{
@@ -113,8 +118,8 @@ func (s *Shard) IdempotencyRow(id RequestID) store.IdempotencyRow {
 		Result: store.Result{Slot: id.Slot, Code: q.result.Code, Revision: q.result.Revision, Number: q.result.Number},
 	}
 	switch {
-	case q.result.Code == store.Incremented: // has its sum instead of a position
-	case q.index <= s.inherited: // is part of this shard's first state
+	case q.result.Code == store.Incremented: // the row of an increment stores the sum instead of a log position
+	case q.index <= s.inherited: // the request came from the parent shard, as part of this shard's first state
 		row.Index, row.Term = 1, 1
 	default:
 		row.Index, row.Term = q.index-s.inherited, q.term
@@ -122,9 +127,9 @@ func (s *Shard) IdempotencyRow(id RequestID) store.IdempotencyRow {
 	return row
 }
 
-// freeCapacity reports whether a slot may have one more request. If necessary it forgets those
-// older than 10 minutes, and then the oldest sixteenth of the slot as far as it is older than 2
-// minutes.
+// freeCapacity reports whether the slot can store one more request of the given quota. If it
+// cannot, freeCapacity first forgets the quota's requests that are older than 10 minutes. If that
+// is not enough, it forgets those among the slot's oldest sixteenth that are older than 2 minutes.
 func (s *Shard) freeCapacity(slot store.Slot, of share) bool {
 	if s.hasCapacity(slot, of) {
 		return true
@@ -143,17 +148,19 @@ func (s *Shard) freeCapacity(slot store.Slot, of share) bool {
 	return s.hasCapacity(slot, of)
 }
 
-// hasCapacity reports whether the slot has fewer requests than eight times the free capacity.
+// hasCapacity reports whether the slot's number of requests in this quota is less than eight times
+// the quota's free capacity.
 func (s *Shard) hasCapacity(slot store.Slot, of share) bool {
 	capacity := int(s.Identity.IdempotencyBytes / requestBytes * of.sixteenths / 16)
-	if len(s.Requests) < capacity/2 { // saves counting
+	if len(s.Requests) < capacity/2 { // a shortcut that avoids counting
 		return true
 	}
 	periods, total := s.usage(slot, of)
 	return len(periods) < 8*(capacity-total)
 }
 
-// usage returns the period of each request of a share in one slot, and their number in all slots.
+// usage returns the period of each request that belongs to the quota and the slot, and the total
+// number of the quota's requests in all slots.
 func (s *Shard) usage(slot store.Slot, of share) (periods []uint64, total int) {
 	for id, q := range s.Requests {
 		if shareOf(q.command) != of {

@@ -13,7 +13,7 @@ const (
 	maxShards   = 256
 )
 
-// Places says of each place whether it belongs to a set.
+// Places is a set of buckets, with one flag for each bucket of each slot.
 type Places [placeCount]bool
 
 func slotOf(key string) store.Slot {
@@ -23,12 +23,13 @@ func slotOf(key string) store.Slot {
 	return store.Slot(key[len(key)-1])
 }
 
-// PlaceOf returns the place of a key.
+// PlaceOf returns the bucket of a key.
 func PlaceOf(key string) int {
 	return int(slotOf(key))*bucketCount + int(crc32.Checksum([]byte(key), crc32.MakeTable(crc32.Castagnoli))%bucketCount)
 }
 
-// PlacesIn reads a set, which lists the first and the last place of each of its ranges.
+// PlacesIn decodes a set of buckets. The encoding lists the first and the last bucket of each
+// range.
 func PlacesIn(set store.PlaceSet) *Places {
 	places := new(Places)
 	for ; set != ""; set = set[4:] {
@@ -39,14 +40,14 @@ func PlacesIn(set store.PlaceSet) *Places {
 	return places
 }
 
-// Has reports whether the place of a key is among them.
+// Has reports whether the bucket of the key is in the set.
 func (p *Places) Has(key string) bool { return p[PlaceOf(key)] }
 
 func (p *Places) hasPartOf(slot store.Slot) bool {
 	return [bucketCount]bool(p[int(slot)*bucketCount:]) != [bucketCount]bool{}
 }
 
-// firstOutside returns the lowest of the places that other lacks; -1 if there is none.
+// firstOutside returns the lowest bucket that is in p but not in other, or -1 if there is none.
 func (p *Places) firstOutside(other *Places) int {
 	for place := range p {
 		if p[place] && !other[place] {
@@ -56,7 +57,8 @@ func (p *Places) firstOutside(other *Places) int {
 	return -1
 }
 
-// mayLeave reports whether the places are some of those that a shard owns, but not all.
+// mayLeave reports whether p contains some, but not all, of the buckets that a shard owns, and no
+// others.
 func (p *Places) mayLeave(owned *Places) bool {
 	return *p != Places{} && *p != *owned && p.firstOutside(owned) < 0
 }
@@ -69,7 +71,7 @@ func placesWhere(matches func(place int) bool) *Places {
 	return places
 }
 
-// firstOwner returns the shard of a place in a new cluster.
+// firstOwner returns the shard that owns a bucket in a new cluster.
 func firstOwner(id *store.Identity, place int) int {
 	if id.SlotFunction == store.Hash {
 		return place % bucketCount * int(id.ShardCount) / bucketCount

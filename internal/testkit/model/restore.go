@@ -9,8 +9,9 @@ import (
 // backupBits masks the bits of a restore's first revision that identify its backup.
 const backupBits = 1<<20 - 1
 
-// prepareRestore lets the shard count from a revision. After a restore of the same backup no client
-// may have written. Otherwise the shard must be empty, and below that revision.
+// prepareRestore begins a restore, and makes the shard's revisions continue from the given one. If
+// a restore of the same backup was begun before, it is allowed only if no client has written since.
+// Otherwise the shard must be empty, and its revision must be lower than from.
 func (s *Shard) prepareRestore(from store.Revision) store.Result {
 	mayPrepare := len(s.Rows)+len(s.Locks) == 0 && s.Revision < from
 	if s.restored != 0 && s.restored <= from && s.restored&backupBits == from&backupBits {

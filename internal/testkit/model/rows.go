@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-const maxPrefixDeletions = 1000 // rows for each command
+const maxPrefixDeletions = 1000 // rows that one command deletes at most
 
 // Get returns the row that a reader sees.
 func (s *Shard) Get(key string) (row store.Row, present bool) {
@@ -30,8 +30,8 @@ func (s *Shard) writeUnlessLocked(c *store.Command) store.Result {
 	return s.once(c, s.write)
 }
 
-// predict returns what a put, delete, increment or new expiry would give now, and for an increment
-// the sum.
+// predict returns the result code that a put, delete, increment or expiry change would have in the
+// current state. For an increment it also returns the sum.
 func (s *Shard) predict(c *store.Command) (store.Code, int64) {
 	row, present := s.Rows[string(c.Key)]
 	switch {
@@ -51,7 +51,8 @@ func (s *Shard) predict(c *store.Command) (store.Code, int64) {
 	return store.NotFound, 0
 }
 
-// number returns the number of a key: 0 if it is absent, nil if it has another value.
+// number returns the value of a key as an integer. It returns 0 if the key is absent, and nil if
+// the value is not a 64-bit integer.
 func (s *Shard) number(key []byte) *big.Int {
 	row, present := s.Rows[string(key)]
 	if !present {
@@ -74,7 +75,7 @@ func add(n *big.Int, c *store.Command) (store.Code, int64) {
 	return store.Incremented, n.Int64()
 }
 
-// write executes a put, delete, increment or new expiry.
+// write executes a put, delete, increment or expiry change.
 func (s *Shard) write(c *store.Command) store.Result {
 	key := string(c.Key)
 	old, present := s.Rows[key]
@@ -110,7 +111,7 @@ func (s *Shard) newRow(c *store.Command) store.Row {
 	return row
 }
 
-// nextRevision counts a change of a key.
+// nextRevision allocates the revision for a change of the key.
 func (s *Shard) nextRevision(key string) store.Revision {
 	s.Revision++
 	s.SlotRevisions[slotOf(key)] = s.Revision
@@ -135,7 +136,8 @@ func (s *Shard) remove(key string, kind store.ChangeKind) store.Revision {
 	return revision
 }
 
-// deletePrefix removes the first matching rows, or none if a key in their range is locked.
+// deletePrefix removes the first maxPrefixDeletions matching rows. It removes nothing if a key in
+// that range is locked.
 func (s *Shard) deletePrefix(d *store.PrefixDeletion) store.Result {
 	places := PlacesIn(d.Places)
 	if foreign := places.firstOutside(s.Owned); foreign >= 0 {
@@ -162,7 +164,7 @@ func (s *Shard) deletePrefix(d *store.PrefixDeletion) store.Result {
 	return r
 }
 
-// keysWhere returns keys in ascending order.
+// keysWhere returns the matching keys in ascending order.
 func keysWhere[V any](all map[string]V, matches func(key string) bool) (keys []string) {
 	for key := range all {
 		if matches(key) {

@@ -8,18 +8,19 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Shard is the state of one shard. Its fields are read only. It is not safe for concurrent use.
+// Shard is the state of one shard. Callers must not modify its fields. It is not safe for
+// concurrent use.
 type Shard struct {
 	Identity       *store.Identity // nil before the first init
 	Index, Term    uint64          // of the last entry
 	Elapsed        uint64          // the replicated clock, in ms
 	Epoch          store.Epoch
 	Revision       store.Revision
-	SlotRevisions  [slotCount]store.Revision // of the last change in each
-	Owned          *Places                   // replaced as a whole
+	SlotRevisions  [slotCount]store.Revision // revision of the last change in each slot
+	Owned          *Places                   // never modified, only replaced, so clones can share it
 	OwnerSince     store.Epoch
-	Handovers      map[wire.Shard]*Places // by new shard
-	Rows           map[string]store.Row   // also hidden ones; see Get
+	Handovers      map[wire.Shard]*Places // the buckets that splits have handed to each new shard
+	Rows           map[string]store.Row   // includes hidden rows; see Get
 	Requests       map[RequestID]*Request
 	Locks          map[string]Lock
 	Decisions      map[DecisionID]Decision
@@ -27,22 +28,22 @@ type Shard struct {
 	Table          *Table                       // nil except at shard 0
 
 	wallClock uint64          // of the last entry, ms since 1970
-	stopwatch store.Reading   // the last one that was counted
+	stopwatch store.Reading   // the last reading that was added to Elapsed
 	expiring  map[string]bool // keys of the rows with a time to live or a deadline
 	inherited uint64          // number of entries in the logs of all parents, up to their splits
 	restored  store.Revision  // identifies the last restore; 0: none
-	restoring bool            // no client has written since it began
-	effects   Effects         // of the present entry
+	restoring bool            // no client has written since the last restore began
+	effects   Effects         // of the current entry
 }
 
-// Effects lists what one entry did, each in its order.
+// Effects lists what one entry did. Each list is in the order of execution.
 type Effects struct {
 	Results        []store.Result // one for each command
 	Changes        []Change
 	Decided        []Decision
 	Unlocked       []Unlock
 	SplitSnapshots []SplitSnapshot
-	HasLocks       bool // afterwards
+	HasLocks       bool // whether any key is locked after the entry
 }
 
 // Change is what a watcher must see.
@@ -50,7 +51,7 @@ type Change struct {
 	Kind     store.ChangeKind
 	Key      string
 	Revision store.Revision
-	Row      store.Row // if it was stored
+	Row      store.Row // set only if Kind is Stored
 }
 
 // New returns a shard before its first entry.
@@ -126,7 +127,8 @@ func (s *Shard) execute(c *store.Command) store.Result {
 	return s.changeTable(c)
 }
 
-// init takes the first valid identity.
+// init sets the shard's identity if it has none yet and id is valid. It fails unless the shard then
+// has exactly this identity.
 func (s *Shard) init(id *store.Identity) store.Code {
 	isValid := id.Cluster != "" && uint32(id.Shard) < id.ShardCount && id.ShardCount <= maxShards &&
 		(id.SlotFunction == store.LastByte || id.SlotFunction == store.Hash)
@@ -149,7 +151,7 @@ func (s *Shard) ifOwner(c *store.Command, execute func(*store.Command) store.Res
 		return s.notOwner(PlaceOf(string(c.Key)))
 	}
 	r := execute(c)
-	if r.Code != store.NotOwner { // otherwise it names the slot of another key
+	if r.Code != store.NotOwner { // a NotOwner result already has the slot of the key that the shard does not own
 		r.Slot = slotOf(string(c.Key))
 	}
 	return r

@@ -10,12 +10,12 @@ import (
 // SplitSnapshot is what a split hands to a new shard.
 type SplitSnapshot struct {
 	Places      store.PlaceSet
-	Index, Term uint64 // of the split in the log of the parent
+	Index, Term uint64 // position of the split in the parent's log
 	First       *Shard // the new shard at index 1; clone it before Apply
-	Divides     bool   // the parent keeps a part of one of the slots
+	Divides     bool   // the split divides a slot between the parent and the new shard
 }
 
-// MovedTo returns the shard that got a place from this one; 0 if there is none.
+// MovedTo returns the shard to which this shard has handed a bucket, or 0 if there is none.
 func (s *Shard) MovedTo(place int) wire.Shard {
 	for shard, places := range s.Handovers {
 		if places[place] {
@@ -25,7 +25,8 @@ func (s *Shard) MovedTo(place int) wire.Shard {
 	return 0
 }
 
-// split hands some, but not all, places to a new shard in a later epoch. It may be repeated.
+// split hands some, but not all, of the shard's buckets to a new shard, in a later epoch. Repeating
+// the same split has no effect.
 func (s *Shard) split(c *store.Split) store.Code {
 	leaving, handed := PlacesIn(c.Places), s.Handovers[c.NewShard]
 	isNew := handed == nil && uint32(c.NewShard) >= s.Identity.ShardCount && c.NewShard < maxShards && c.NewShard != s.Identity.Shard
@@ -45,8 +46,9 @@ func (s *Shard) split(c *store.Split) store.Code {
 	return store.OK
 }
 
-// handOver moves all that belongs to the places into a new shard, whose clocks and revisions go on.
-// What belongs to a slot and not to a key goes to each shard that has a part of the slot.
+// handOver moves everything that belongs to the leaving buckets into a new shard, which continues
+// the parent's clocks and revisions. State that belongs to a whole slot rather than to a key is
+// kept by each shard that owns a part of the slot.
 func (s *Shard) handOver(c *store.Split, leaving *Places) *Shard {
 	to, identity := New(), *s.Identity
 	identity.Shard = c.NewShard

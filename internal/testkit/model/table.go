@@ -12,24 +12,24 @@ import (
 
 const (
 	maxTokens          = 1000
-	maxPermissionBytes = 4096 // of one token: its prefixes, and 8 for each
+	maxPermissionBytes = 4096 // limit for one token: the length of its prefixes, plus 8 bytes for each
 )
 
 // Table is the slot table with the nodes and tokens.
 type Table struct {
 	Epoch   store.Epoch
 	Version uint64  // counts the commands that changed the table
-	Owners  []uint8 // shards by place; replaced as a whole
+	Owners  []uint8 // the shard that owns each bucket; never modified, only replaced
 	Members map[wire.Shard][]store.Member
-	Splits  map[wire.Shard]store.Split // by new shard; also finished ones
+	Splits  map[wire.Shard]store.Split // by new shard; includes finished splits
 	Nodes   map[string]store.Node      // by name
 	Removed []string                   // disks of removed nodes
 	Tokens  map[string]store.Token     // by name
 
 	Settings     store.Settings
-	ReadReplicas map[wire.Shard][]store.Member // of shards that have any
+	ReadReplicas map[wire.Shard][]store.Member // only shards that have read replicas are in the map
 
-	shardCount wire.Shard // with planned ones
+	shardCount wire.Shard // includes the shards of planned splits
 }
 
 func newTable(id *store.Identity) *Table {
@@ -51,7 +51,8 @@ func (t *Table) clone() *Table {
 	return &c
 }
 
-// changeTable returns no code for a command that the model does not know.
+// changeTable executes a command that changes the slot table. For a command that the model does not
+// know, the result has no code.
 func (s *Shard) changeTable(c *store.Command) (r store.Result) {
 	t := s.Table
 	if t == nil {
@@ -120,8 +121,8 @@ func (t *Table) registerReadReplicas(shard wire.Shard, members []store.Member) s
 	return store.OK
 }
 
-// planSplit gives out the next shard number and epoch. The parent must own the places, keep at
-// least one, and take part in no unfinished split.
+// planSplit assigns the next shard number and epoch to a split. The parent must own the buckets,
+// must keep at least one bucket, and must not take part in an unfinished split.
 func (t *Table) planSplit(split store.Split) store.Result {
 	owned := placesWhere(func(place int) bool { return wire.Shard(t.Owners[place]) == split.Parent })
 	isRefused := t.shardCount == maxShards || !PlacesIn(split.Places).mayLeave(owned)
@@ -148,7 +149,8 @@ func (t *Table) planAutomaticSplit(split store.Split) store.Result {
 	return t.planSplit(split)
 }
 
-// advanceSplit goes at most one step forward, and never back.
+// advanceSplit moves a split to the given state. A split advances by at most one state at a time,
+// and never goes back.
 func (t *Table) advanceSplit(shard wire.Shard, state store.SplitState) store.Code {
 	split, isPlanned := t.Splits[shard]
 	if !isPlanned || state > split.State+1 {
@@ -172,7 +174,8 @@ func (t *Table) advanceSplit(shard wire.Shard, state store.SplitState) store.Cod
 	return store.OK
 }
 
-// registerNode refuses a removed disk. A node stays drained unless it has a new disk.
+// registerNode adds or updates a node. It refuses the disk of a removed node. A draining node
+// remains draining unless it has a new disk.
 func (t *Table) registerNode(node store.Node) store.Code {
 	if slices.Contains(t.Removed, node.Disk) {
 		return store.NodeRemoved
@@ -190,7 +193,7 @@ func (t *Table) drainOrRemoveNode(c *store.Command) store.Code {
 		}
 	}
 	switch node, isKnown := t.Nodes[c.ClusterNode.Name]; {
-	case !isKnown || node.Disk != c.ClusterNode.Disk: // the command is about an earlier node
+	case !isKnown || node.Disk != c.ClusterNode.Disk: // the command refers to a former node with this name
 	case c.Kind == store.CommandDrainNode, c.Kind == store.CommandCancelDrain:
 		node.Draining = c.ClusterNode.Draining
 		t.Nodes[node.Name] = node
@@ -206,7 +209,7 @@ func (t *Table) createToken(token store.Token) store.Code {
 	switch old, exists := t.Tokens[token.Name]; {
 	case exists && old.ID != token.ID:
 		return store.TokenExists
-	case exists: // a repetition
+	case exists: // the same command was repeated
 	case len(t.Tokens) == maxTokens || len(strings.Join(prefixes, ""))+8*len(prefixes) > maxPermissionBytes:
 		return store.TooManyTokens
 	default:

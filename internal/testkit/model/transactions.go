@@ -14,32 +14,36 @@ const maxReadBytes = 4 << 20 // of one transaction
 // Lock is the claim of a prepared transaction to one key.
 type Lock struct {
 	store.Lock
-	// Writes has the operation on the key by decision; nil if there is none.
+	// Writes maps each decision to the write that it causes on the key, or to nil if it causes
+	// none.
 	Writes  map[store.Decision]*store.Command
-	allKeys [][]byte // only in the lock of the primary key
+	allKeys [][]byte // all keys of the transaction; set only in the lock of the primary key
 }
 
-// Unlock is the end of a lock.
+// Unlock records that a lock was released, and with which decision.
 type Unlock struct {
 	Lock
 	Decision store.Decision
 }
 
-// DecisionID is a transaction in the slot of its primary key.
+// DecisionID identifies a decision by its transaction and the slot of the transaction's primary
+// key.
 type DecisionID struct {
 	Slot store.Slot
 	ID   store.TransactionID
 }
 
-// Decision says what a transaction does. It has no Keys if it only prevents a late prepare.
+// Decision is the stored decision of a transaction. A decision without Keys exists only to reject a
+// prepare that arrives late.
 type Decision struct {
 	ID       store.TransactionID
 	Decision store.Decision
 	Keys     [][]byte
-	Since    uint64 // Shard.Elapsed
+	Since    uint64 // value of Shard.Elapsed when the decision was stored
 }
 
-// UsedKeys returns the keys that a command compares, reads or writes; some more than once.
+// UsedKeys returns the keys that a transaction compares, reads or writes. A key may occur more than
+// once.
 func UsedKeys(t *store.Transaction) (keys [][]byte) {
 	for _, c := range t.Compare {
 		keys = append(keys, c.Key)
@@ -71,7 +75,8 @@ func (s *Shard) decisionID(c *store.Command) DecisionID {
 	return DecisionID{slotOf(string(c.Key)), c.Transaction.ID}
 }
 
-// refusal is about the first key that is in another shard or locked. A prepare may be repeated.
+// refusal returns the error for the first key of the transaction that belongs to another shard or
+// is locked. A repeated prepare is not refused because of its own locks.
 func (s *Shard) refusal(c *store.Command) (r store.Result, isRefused bool) {
 	for _, key := range UsedKeys(c.Transaction) {
 		if !s.Owned.Has(string(key)) {
@@ -97,7 +102,8 @@ func (s *Shard) allHold(comparisons []store.Comparison) bool {
 	})
 }
 
-// predictAll returns what operations would give, and how many bytes they read.
+// predictAll returns the results that the operations would have, and how many bytes they would
+// read.
 func (s *Shard) predictAll(operations []store.Command) (results []store.OperationResult, readBytes int) {
 	for _, c := range operations {
 		o := store.OperationResult{Result: store.Result{Code: store.OK, Slot: slotOf(string(c.Key))}}
@@ -111,8 +117,8 @@ func (s *Shard) predictAll(operations []store.Command) (results []store.Operatio
 	return results, readBytes
 }
 
-// plan chooses the operations of a transact or commit. results are also part of r. If one of the
-// operations cannot be executed, none is.
+// plan selects the operations that a transact or commit command executes. r refers to the same
+// slice as results. If one operation cannot be executed, plan selects none.
 func (s *Shard) plan(c *store.Command) (r store.Result, operations []store.Command, results []store.OperationResult) {
 	t, readBytes := c.Transaction, 0
 	if s.allHold(t.Compare) && (c.Kind == store.CommandTransact || t.Decision == store.ExecuteThen) {
@@ -154,7 +160,8 @@ func (s *Shard) writeOperation(c *store.Command) store.Result {
 	return r
 }
 
-// transact executes a transaction of one shard. A repetition need not wait for locks.
+// transact executes a transaction whose keys are all in this shard. A repeated request gets its
+// first result even if the keys are now locked.
 func (s *Shard) transact(c *store.Command) store.Result {
 	_, isRepeated := s.firstResult(c)
 	if r, isRefused := s.refusal(c); isRefused && (r.Code == store.NotOwner || !isRepeated) {
@@ -163,7 +170,8 @@ func (s *Shard) transact(c *store.Command) store.Result {
 	return s.once(c, s.executePlan)
 }
 
-// commit compares, decides and executes at the primary shard. A refusal leaves nothing behind.
+// commit evaluates the comparisons, stores the decision and executes the operations at the primary
+// shard. If it refuses the command, it changes nothing.
 func (s *Shard) commit(c *store.Command) store.Result {
 	if _, isDecided := s.Decisions[s.decisionID(c)]; isDecided || s.Elapsed >= c.Transaction.Deadline {
 		return store.Result{Code: store.Aborted}
@@ -184,7 +192,8 @@ func (s *Shard) commit(c *store.Command) store.Result {
 	})
 }
 
-// prepare compares and locks. The primary shard refuses what is decided or was executed before.
+// prepare evaluates the comparisons and locks the keys. The primary shard locks nothing for a
+// transaction that is already decided or was already executed.
 func (s *Shard) prepare(c *store.Command) store.Result {
 	t := c.Transaction
 	isPrimary := len(t.Keys) > 0
@@ -230,8 +239,9 @@ func (s *Shard) lock(key []byte, c *store.Command) {
 	s.Locks[string(key)] = l
 }
 
-// decide stores the first decision. It is an abort if the primary key is not locked, or if the
-// idempotency key forbids the execution.
+// decide stores the decision of a transaction, unless one is already stored. The decision is to
+// abort if the transaction does not hold the lock on its primary key, or if the idempotency key
+// forbids the execution.
 func (s *Shard) decide(c *store.Command) store.Result {
 	first, isDecided := s.Decisions[s.decisionID(c)]
 	primary, locked := s.Locks[string(c.Key)]
@@ -255,7 +265,8 @@ func (s *Shard) decide(c *store.Command) store.Result {
 	return r
 }
 
-// storeDecision also removes the slot's decisions without keys that are 10 minutes old.
+// storeDecision stores a decision. It also removes the slot's decisions that have no keys and are
+// at least 10 minutes old.
 func (s *Shard) storeDecision(c *store.Command, decision store.Decision, keys [][]byte) {
 	id := s.decisionID(c)
 	maps.DeleteFunc(s.Decisions, func(other DecisionID, d Decision) bool {
@@ -265,7 +276,8 @@ func (s *Shard) storeDecision(c *store.Command, decision store.Decision, keys []
 	s.effects.Decided = append(s.effects.Decided, s.Decisions[id])
 }
 
-// finish unlocks and writes those of the keys that the transaction still holds.
+// finish unlocks the keys that the transaction still holds, and executes the writes that the
+// decision selects for them.
 func (s *Shard) finish(t *store.Transaction) store.Result {
 	for _, key := range t.Keys {
 		if !s.Owned.Has(string(key)) {

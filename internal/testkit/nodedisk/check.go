@@ -36,9 +36,9 @@ func Check(before, after Image) []Problem {
 	return c.Problems
 }
 
-// compareLogs checks three rules. After an entry was replaced, the old entries behind it are gone.
-// Two entries with the same index and term are equal. Entries are removed only for a leader of a
-// later term.
+// compareLogs checks three rules. If an entry was replaced, the old entries after it are gone. Two
+// entries with the same index and term are equal. Entries are truncated only on behalf of a leader
+// of a later term.
 func (m *Image) compareLogs(before *Image) {
 	replaced := uint64(0)
 	for i := range before.Entries {

@@ -27,11 +27,11 @@ type Image struct {
 	Term      uint64
 	VoteTerm  uint64 // 0: no vote
 	Vote      string // candidate
-	First     uint64 // of Entries; 0: none
+	First     uint64 // index of the first entry in Entries; 0 if there is none
 	Last      uint64
 	Entries   []Entry    // by index
-	Snapshots []Snapshot // finished ones, best last, as raft ranks them
-	Problems  []Problem  // what is wrong with it, whatever was there before
+	Snapshots []Snapshot // finished snapshots, sorted as raft ranks them, with the best one last
+	Problems  []Problem  // problems that are visible without comparing to an earlier image
 }
 
 // Identity is identity.json.
@@ -42,7 +42,7 @@ type Identity struct {
 	Disk    string            `json:"disk"`
 	Peers   map[string]string `json:"peers"`
 	Formed  bool              `json:"formed"`
-	Journal uint64            `json:"journal,omitempty,string"` // its id; 0 before the first open
+	Journal uint64            `json:"journal,omitempty,string"` // id of the journal; 0 until it is first opened
 	Stream  uint64            `json:"stream,omitempty,string"`
 }
 
@@ -186,12 +186,12 @@ func (m *Image) checkLog() {
 		}
 		before := &m.Entries[i-1]
 		switch {
-		// 0: it could not be read, and is a problem already
+		// A term of 0 marks an unreadable entry, which has already been reported.
 		case e.Term < before.Term && e.Term != 0:
 			m.problem("disk-term", "entry %d of term %d follows entry %d of term %d", e.Index, e.Term, before.Index, before.Term)
 		case e.Index == before.Index+1:
-		// The snapshot covers the missing entries: installing a snapshot keeps older entries behind
-		// it.
+		// A gap is allowed if the snapshot covers the missing entries, because installing a
+		// snapshot leaves older entries in the log.
 		case e.Index <= covered+1:
 		default:
 			m.problem("disk-hole", "entries %d to %d are missing", before.Index+1, e.Index-1)

@@ -44,7 +44,7 @@ func crc(b []byte) uint64 { return uint64(crc32.Checksum(b, crc32.MakeTable(crc3
 
 func endsWithChecksum(b []byte) bool { return crc(b[:len(b)-4]) == u32(b[len(b)-4:]) }
 
-// ReadJournal returns an error for a file that the node must refuse.
+// ReadJournal decodes a journal file. It returns an error for a file that the node must refuse.
 func ReadJournal(file []byte) (*Journal, error) {
 	if len(file) <= ringOffset || string(file[:12]) != "kvjournl\x00\x00\x00\x01" || !endsWithChecksum(file[:headerBytes]) {
 		return nil, errors.New("no valid header")
@@ -169,7 +169,8 @@ func (j *Journal) merged(stream uint64) (all *record, err error) {
 	return all, nil
 }
 
-// applyJournal lays the replica's stream over the entries of raft.db.
+// applyJournal applies the replica's records in the journal on top of the entries that were read
+// from raft.db.
 func (m *Image) applyJournal(file []byte) error {
 	j, err := ReadJournal(file)
 	if err != nil {

@@ -15,10 +15,12 @@ import (
 const (
 	bucketLogs = "logs"
 	bucketConf = "conf"
-	// 8 bytes of term, 8 of the vote's term, CRC-32C of all the rest, candidate.
+	// The value has 8 bytes for the term, 8 bytes for the vote's term, a CRC-32C of all other
+	// fields, and then the candidate.
 	keyHardState = "kvorum/hard-state"
-	// Raft itself would store term and vote here, the vote in two records. A crash between the two
-	// writes could leave only one of them. Only a node without guard G3 uses these keys.
+	// hashicorp/raft itself stores the term and the vote under these keys. The vote takes two
+	// records, so a crash between the two writes could leave only one of them. Only a node without
+	// guard G3, which stores term and vote in one record, uses these keys.
 	keyTerm          = "CurrentTerm"
 	keyVoteTerm      = "LastVoteTerm"
 	keyVoteCandidate = "LastVoteCand"
@@ -55,7 +57,7 @@ func (m *Image) readLog(b []byte) (err error) {
 
 func (m *Image) readBuckets(tx *bolt.Tx) error {
 	var first error
-	for e := range tx.Check() { // drained: the checker blocks otherwise
+	for e := range tx.Check() { // read all errors, because the checker's goroutine would otherwise block
 		if first == nil {
 			first = e
 		}

@@ -24,7 +24,8 @@ type Node struct {
 	Replicas []Replica `json:"replicas"`
 }
 
-// Replica is one that a node has made. Removed: it has been deleted since, and is never made again.
+// Replica is a replica that a node has created. If Removed is set, the replica has since been
+// deleted, and is never created again.
 type Replica struct {
 	Shard   wire.Shard `json:"shard"`
 	ID      string     `json:"id"`
@@ -115,5 +116,5 @@ func missing(before, after *Node) *Replica {
 	return nil
 }
 
-// recordOracle is the check of CheckNode.
+// recordOracle is the oracle name in the problems that CheckNode reports.
 const recordOracle = "disk-record"

@@ -8,9 +8,10 @@ import (
 	"hash/fnv"
 )
 
-// Layout of bbolt, little endian. A page: id 8, flags 2, count 2, overflow 4, then elements of 16
-// bytes. A meta page goes on with magic, version, page size, flags (4 each), root bucket 16, free
-// list 8, high-water page 8, transaction 8, FNV-1a sum 8.
+// These constants describe bbolt's little-endian file format. A page has an id (8 bytes), flags
+// (2), a count (2) and an overflow count (4), followed by elements of 16 bytes. In a meta page, the
+// header is followed by magic, version, page size and flags (4 bytes each), the root bucket (16),
+// the free list (8), the high-water page (8), the transaction id (8), and an FNV-1a checksum (8).
 const (
 	pageHead    = 16
 	elementSize = 16

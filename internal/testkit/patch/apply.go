@@ -11,7 +11,7 @@ import (
 func (f *file) apply(text string) (string, error) {
 	lines := split(text)
 	var out []string
-	done, offset := 0, 0 // number of old lines that are in out; line offset of the last hunk
+	done, offset := 0, 0 // done is the number of old lines already processed; offset is how far the last hunk had moved
 	for i, h := range f.hunks {
 		old := h.old()
 		at, err := h.find(lines, old, done, offset)
@@ -69,7 +69,7 @@ func (h hunk) find(lines, old []string, from, offset int) (int, error) {
 	return 0, fmt.Errorf("its old lines stand nowhere%s", mismatch(lines, old, want))
 }
 
-// mismatch shows the first line that differs at the expected place.
+// mismatch describes the first line that differs at the hunk's expected location.
 func mismatch(lines, old []string, want int) string {
 	for i, l := range old {
 		at := want + i
@@ -86,6 +86,6 @@ func mismatch(lines, old []string, want int) string {
 // split splits a text after each newline.
 func split(text string) []string {
 	lines := strings.SplitAfter(text, "\n")
-	// without the empty text after the last newline
+	// Drop the empty string that follows a final newline.
 	return lines[:len(lines)-1+min(len(lines[len(lines)-1]), 1)]
 }

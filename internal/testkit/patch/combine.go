@@ -13,19 +13,22 @@ import (
 
 const switchVariable = "KVSIM_MUTANT"
 
-// Switch is the environment variable, as NAME=value, that activates one patch of a Combination, or
-// none if name is "". All have the same length, which keeps the layout of the program's memory.
+// Switch returns the environment variable, as NAME=value, that activates the named patch of a
+// Combination, or no patch if name is "". The result always has the same length, so that the
+// program's memory layout does not depend on the patch.
 func Switch(name string) string { return switchVariable + "=" + idOf(name) }
 
-// Counter names the counter (see package counters) that says whether a patch of a Combination would
-// have had an effect, had it been active. It may be set without need, but is never missing.
+// Counter returns the name of the counter (see package counters) that shows whether a patch of a
+// Combination would have had an effect if it had been active. The counter may have false positives,
+// but no false negatives.
 func Counter(name string) string { return "patch " + name }
 
 func idOf(name string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(name))) }
 
-// Combination puts many patches into one program, which is compiled once. Each changed function
-// begins with a branch to its patched body. Source: Untch, Offutt and Harrold, "Mutation analysis
-// using mutant schemata", 1993. The zero value is empty.
+// Combination merges many patches into one program, which needs to be compiled only once. Each
+// changed function begins with a branch that runs the patched body if that patch is active. Source:
+// Untch, Offutt and Harrold, "Mutation analysis using mutant schemata", 1993. The zero value is an
+// empty combination.
 type Combination struct {
 	files      map[string]Change // by name
 	insertions []insertion
@@ -37,11 +40,12 @@ type insertion struct {
 	offset   int // in bytes, in the file without patches
 	text     string
 	declares string // a name that must be unique in its package; "": none
-	encloses int    // bytes up to the parenthesis that closes text; the outer one comes first
+	encloses int    // length of the expression that text wraps; at the same offset, longer ones are inserted first
 }
 
-// Add adds a patch. It may change bodies of functions, and add imports, fields and declarations.
-// Any other change would be active all the time. Then the error names it, and nothing is added.
+// Add adds a patch. The patch may change function bodies, and may add imports, fields and
+// declarations. Any other change could not be switched off, so Add returns an error that names the
+// change, and adds nothing.
 func (c *Combination) Add(name string, changes []Change) error {
 	all := slices.Clone(c.insertions)
 	for _, change := range changes {
@@ -93,7 +97,8 @@ func (c *Combination) Changes() (changes []Change) {
 	return changes
 }
 
-// insertionsOf returns what makes one changed file depend on Switch.
+// insertionsOf returns the insertions that add a patch's changes to one file, in such a way that
+// they are only active if Switch selects the patch.
 func insertionsOf(patch string, change Change) ([]insertion, error) {
 	before, err := parseDeclarations(change.Before)
 	if err != nil {

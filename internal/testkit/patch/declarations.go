@@ -22,14 +22,16 @@ type declaration struct {
 	text     string
 	head     string // text without the body of a function, or the fields of a struct
 	body     string // of a function
-	fieldOf  string // the name of its struct
-	methodOf string // the name of its type
-	// actsByItself is true of init, and of what may implement an interface or be encoded: exported
-	// methods and fields, and embedded fields.
+	fieldOf  string // for a field, the name of its struct
+	methodOf string // for a method, the name of its receiver type
+	// actsByItself is true for declarations that can have an effect although no code refers to
+	// them: init functions, and exported methods, exported fields and embedded fields, which may
+	// implement an interface or be encoded.
 	actsByItself bool
 }
 
-// offsetOf holds for the first file of a token.FileSet.
+// offsetOf converts a position into a byte offset. It is correct only for the first file of a
+// token.FileSet.
 func offsetOf(p token.Pos) int { return int(p) - 1 }
 
 func (d *declarations) text(n ast.Node) string { return d.source[offsetOf(n.Pos()):offsetOf(n.End())] }
@@ -83,7 +85,7 @@ func (d *declarations) addType(spec *ast.TypeSpec) {
 	if s, isStruct := spec.Type.(*ast.StructType); isStruct {
 		head = strings.TrimSuffix(head, d.text(s.Fields))
 		for _, field := range s.Fields.List {
-			words := strings.Fields(d.text(field)) // a new field may change the alignment of the others
+			words := strings.Fields(d.text(field)) // ignore white space, because a new field may change the alignment of the others
 			text := strings.Join(words, " ")
 			d.byName[name+"."+words[0]] = declaration{text: d.text(field), head: text, fieldOf: name,
 				actsByItself: len(field.Names) == 0 || field.Names[0].IsExported()}
@@ -92,8 +94,9 @@ func (d *declarations) addType(spec *ast.TypeSpec) {
 	d.byName[name] = declaration{node: spec, text: "type " + d.text(spec), head: head}
 }
 
-// firstChangeBesideBodies names a declaration that is missing or different in after; "" if there is
-// none. Imports may be missing.
+// firstChangeBesideBodies returns the name of the first declaration that is missing in after, or
+// differs in more than a function body. It returns "" if there is none. A missing import does not
+// count.
 func (d *declarations) firstChangeBesideBodies(after *declarations) string {
 	for _, name := range slices.Sorted(maps.Keys(d.byName)) {
 		if d.byName[name].head != after.byName[name].head {
@@ -103,8 +106,9 @@ func (d *declarations) firstChangeBesideBodies(after *declarations) string {
 	return ""
 }
 
-// callOf returns statements that run body in place of that of f, and return. The body becomes a
-// function with the same parameters, so that its labels and short declarations mean what they did.
+// callOf returns statements that run body instead of the body of f, and then return. body is
+// wrapped in a function literal with the same parameters, so that its labels and short variable
+// declarations keep their meaning.
 func (d *declarations) callOf(f *ast.FuncDecl, body string) string {
 	var parameters, arguments []string
 	for _, field := range f.Type.Params.List {

@@ -10,10 +10,10 @@
 // requires, such as a/github.com/hashicorp/raft/raft.go. The output of git diff and diff -u can be
 // read.
 //
-// All old lines of a hunk must be found exactly; only the line number may differ. Everything else
+// The old lines of a hunk must match exactly; only their line number may differ. Any other mismatch
 // is an error. Other libraries are less strict: github.com/bluekeyes/go-gitdiff ignores text
-// between files, for example. If a part of a patch were left out silently, the mutant would
-// seem impossible to kill.
+// between files, for example. Strictness matters because if a part of a patch were silently
+// skipped, the mutant would seem impossible to kill.
 //
 // Start reading at Parse and Tree.
 package patch

@@ -177,7 +177,8 @@ func (r *reader) names() (*file, error) {
 	return f, nil
 }
 
-// name removes the prefix and a timestamp. A name outside the project is an error.
+// name extracts the file name from a header line, by removing the prefix and any timestamp. A name
+// outside the project is an error.
 func name(text, prefix string) (string, error) {
 	text, _, _ = strings.Cut(strings.TrimSuffix(text, "\r"), "\t")
 	if text == devNull {

@@ -6,17 +6,17 @@ import (
 	"go/token"
 )
 
-// reachMarker makes the original body of a function set a counter wherever the patched body could
-// begin to act differently. A run that leaves the counter at 0 says nothing about the patch. In
-// doubt the counter is set. Source: Just, Ernst and Fraser, "Efficient mutation analysis by
-// propagating and partitioning infected execution states", 2014.
+// reachMarker instruments the original body of a function, so that it sets a counter wherever the
+// patched body could begin to behave differently. A run that leaves the counter at 0 cannot detect
+// the patch. If the analysis is unsure, it sets the counter. Source: Just, Ernst and Fraser,
+// "Efficient mutation analysis by propagating and partitioning infected execution states", 2014.
 type reachMarker struct {
 	before, after *declarations
 	file, counter string // the counter is a Go expression
 	insertions    []insertion
 }
 
-// part is a condition, or else a list of statements, inside a statement.
+// part is either a condition or a list of statements that is nested in a statement.
 type part struct {
 	from, to   token.Pos
 	condition  ast.Expr
@@ -78,7 +78,8 @@ func (m *reachMarker) same(old, patched ast.Node) bool {
 	return m.before.text(old) == m.after.text(patched)
 }
 
-// compareStatements needs no mark after an unconditional one: the later statements come after it.
+// compareStatements marks where two lists of statements begin to differ. It stops after an
+// unconditional mark, because execution passes that mark before it reaches the later statements.
 func (m *reachMarker) compareStatements(old part, patched []ast.Stmt) {
 	at := old.from
 	for i, statement := range old.statements {
@@ -96,11 +97,12 @@ func (m *reachMarker) compareStatements(old part, patched []ast.Stmt) {
 		patched = patched[1:]
 	}
 	if len(patched) > 0 {
-		m.mark(at) // not after the last statement, which may have to end the function
+		m.mark(at) // mark before the last statement, because Go may require that one to be a terminating statement
 	}
 }
 
-// compareParts returns false if the statements differ in more than their parts.
+// compareParts marks the differences between the corresponding parts of two statements. It returns
+// false, and marks nothing, if the statements also differ outside their parts.
 func (m *reachMarker) compareParts(old, patched ast.Stmt) bool {
 	oldRest, oldParts := m.before.outline(old)
 	patchedRest, patchedParts := m.after.outline(patched)
@@ -120,7 +122,8 @@ func (m *reachMarker) compareParts(old, patched ast.Stmt) bool {
 func (m *reachMarker) compareConditions(old, patched ast.Expr) {
 	old, patched = ast.Unparen(old), ast.Unparen(patched)
 	a, b := logical(old), logical(patched)
-	// the value of an operand with which the other one counts, and with which it does not
+	// goesOn selects the value of an operand for which the other operand determines the result.
+	// decides selects the value that determines the result on its own.
 	goesOn := map[token.Token]string{token.LAND: "IfTrue", token.LOR: "IfFalse"}
 	decides := map[token.Token]string{token.LAND: "IfFalse", token.LOR: "IfTrue"}
 	switch {
@@ -172,11 +175,13 @@ func (m *reachMarker) mark(at token.Pos) {
 	m.insertions = append(m.insertions, insertion{file: m.file, offset: offsetOf(at), text: m.counter + " = 1; "})
 }
 
-// markCondition passes a condition through a function of package counters.
+// markCondition wraps a condition in a call of the named function of package counters, which sets
+// the counter.
 func (m *reachMarker) markCondition(e ast.Expr, function string) {
 	from, to := offsetOf(e.Pos()), offsetOf(e.End())
 	m.insertions = append(m.insertions,
 		insertion{file: m.file, offset: from, encloses: to - from, text: fmt.Sprintf("patchcounters.%s(&%s, ", function, m.counter)},
-		// without the comment, it would count as a repetition of another patch's insertion
+		// The comment makes the text unique. Without it, Add would drop this insertion as a
+		// duplicate of another patch's closing parenthesis.
 		insertion{file: m.file, offset: to, text: "/*" + m.counter + "*/)"})
 }

@@ -12,12 +12,13 @@ import (
 	"strings"
 )
 
-// Refresh returns a patch with the same changes for code that has moved, or whose surroundings have
-// changed. A patch that still applies is returned as it is.
+// Refresh updates a patch for code that has moved or whose surroundings have changed. The new patch
+// makes the same changes. A patch that still applies is returned unchanged.
 //
-// Each change is looked for in all Go files of its module but the tests: first with all its
-// context, then with less, and at last by its removed lines alone. White space does not count. It
-// is an error unless exactly one place matches, or if the patch adds or deletes a file.
+// Refresh searches for each change in all non-test Go files of its module: first with its whole
+// context, then with less context, and finally by its removed lines alone. White space is ignored.
+// It returns an error unless exactly one location matches, and also if the patch adds or deletes a
+// file.
 func (t *Tree) Refresh(text string) (string, error) {
 	p, err := Parse([]byte(text))
 	if err != nil {
@@ -76,7 +77,7 @@ func (h hunk) edits() (list []edit) {
 	return list
 }
 
-// sources are files by their names in a patch.
+// sources maps file names, as they appear in a patch, to their contents.
 type sources map[string]source
 
 type source struct{ lines, normalized []string }
@@ -126,7 +127,8 @@ type location struct {
 
 func (l location) String() string { return fmt.Sprintf("%s:%d", l.file, l.line+1) }
 
-// locate finds where an edit of the lines old begins now. They were in the file home.
+// locate finds the line at which the edit e now begins. old holds the old lines of the edit's hunk,
+// which used to be in the file home.
 func (s sources) locate(home string, old []string, e edit) (location, error) {
 	if found := (sources{home: s[home]}).find(old, e.from); len(found) == 1 {
 		return found[0], nil

@@ -62,15 +62,15 @@ func OpenTree(ctx context.Context, root string) (*Tree, error) {
 	return t, nil
 }
 
-// place is the location of a file in a patch.
+// place is the location on disk of a file that a patch names.
 type place struct {
 	module *Module // nil: the project
 	file   string  // relative to the project or module
 	path   string  // absolute path
 }
 
-// place finds the module with the longest path that name begins with. Other files belong to the
-// project.
+// place locates the file with the given name. The file belongs to the module with the longest path
+// that is a prefix of name or, if there is none, to the project.
 func (t *Tree) place(name string) (place, error) {
 	var found *Module
 	for i, m := range t.modules {

@@ -23,7 +23,8 @@ type Certificate struct {
 	key           *ecdsa.PrivateKey
 }
 
-// New makes a certificate for host names or IP addresses. Without a signer it is an authority.
+// New creates a certificate for host names or IP addresses. If signer is nil, the result is a
+// self-signed certificate authority.
 func New(t testing.TB, signer *Certificate, validity time.Duration, hosts ...string) *Certificate {
 	t.Helper()
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // never fails

@@ -50,15 +50,15 @@ func hold(path, mark string) error {
 	return nil
 }
 
-// NewDirectory creates the directory of a run. It replaces a directory of the same program, which
-// has the file mark. It refuses other directories that are not empty, and one that a running
-// process uses.
+// NewDirectory creates the directory of a run. If the directory contains the file mark, it is from
+// an earlier run of the same program, and is replaced. NewDirectory refuses any other directory
+// that is not empty, and a directory that a running process uses.
 func NewDirectory(path, mark string) error {
 	if err := MayBeNew(path, mark); err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(path, mark)); err == nil {
-		// Keep an empty directory instead of creating it again.
+		// Only the directory of an earlier run is removed. An empty directory is reused.
 		if err := os.RemoveAll(path); err != nil {
 			return fmt.Errorf("replace the directory of an earlier run: %w", err)
 		}

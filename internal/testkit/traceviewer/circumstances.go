@@ -11,22 +11,24 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// A story has only a few circumstances. The time axis has all others.
+// A story lists at most mostTroubles faults as circumstances, and normally looks back only by
+// recently. The time axis of the page shows all other events.
 const (
 	mostTroubles = 2
 	recently     = int64(2 * time.Second)
 )
 
-// circumstances returns what else happened to the node of a failure. Nothing proves that it is the
-// cause.
+// circumstances returns steps for other things that happened around a failure: faults at the node
+// where the failure showed, and the latest election in its shard. They are context for the reader,
+// and not proven causes.
 func (r *Run) circumstances(s story, reply *lin.Operation) []step {
 	node := s.Steps[len(s.Steps)-1].From
 	since, until := s.At-recently, s.At
-	if len(s.Steps) == 1 { // without evidence, the error may be much older than its check
+	if len(s.Steps) == 1 { // without evidence, the bug may have occurred long before the check failed
 		since = 0
 	}
 	if down := r.downAt(node, s.At); down != nil && reply != nil {
-		until = down.From - 1 // the reply was sent before
+		until = down.From - 1 // the node sent the reply before it went down
 	}
 	for _, e := range s.Steps {
 		since = min(since, e.At)
@@ -45,7 +47,9 @@ func (r *Run) circumstances(s story, reply *lin.Operation) []step {
 	return steps
 }
 
-// troubles returns the last periods of some states at a node; at any node if node is "".
+// troubles returns a step for each of the last mostTroubles periods that have one of the states,
+// overlap the time from since to until, and concern the node. If node is "", periods of all nodes
+// count.
 func (r *Run) troubles(node string, since, until int64, states ...State) (steps []step) {
 	for _, p := range r.Periods {
 		beforeFirstStart := p.State == Down && p.From == 0
@@ -68,7 +72,8 @@ func (r *Run) troubles(node string, since, until int64, states ...State) (steps 
 	return steps[max(0, len(steps)-mostTroubles):]
 }
 
-// cutsLike describes all links of a node that are cut for the same time as one, in one sentence.
+// cutsLike describes, in one sentence, all links of the node that are cut during exactly the same
+// period as cut.
 func (r *Run) cutsLike(cut Period, node string) string {
 	var links []string
 	for _, p := range r.Periods {
@@ -84,7 +89,8 @@ func (r *Run) cutsLike(cut Period, node string) string {
 	return "The network is cut " + strings.Join(links, ", ")
 }
 
-// downAt returns the period in which a node is down, or nil if it runs.
+// downAt returns the Down period of the node that covers the given time, or nil if the node is
+// running then.
 func (r *Run) downAt(node string, at int64) *Period {
 	for i, p := range r.Periods {
 		if p.State == Down && p.Node == node && p.covers(at) {
@@ -94,7 +100,7 @@ func (r *Run) downAt(node string, at int64) *Period {
 	return nil
 }
 
-// leadersSoFar returns the leaders that a shard has had, by term.
+// leadersSoFar returns the Leader periods of a shard that began by the given time, sorted by term.
 func (r *Run) leadersSoFar(shard wire.Shard, at int64) (list []Period) {
 	for _, p := range r.Periods {
 		if p.State == Leader && p.Shard == shard && p.From <= at {

@@ -8,7 +8,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// data is what the scripts get. page/run.js reads it.
+// data is what the page's scripts receive as JSON. page/run.js reads it.
 type data struct {
 	Title   string        `json:"title"`
 	Verdict string        `json:"verdict"`
@@ -18,12 +18,13 @@ type data struct {
 	Nodes   []string      `json:"nodes,omitempty"`
 	Stories []story       `json:"stories,omitempty"`
 	Periods []shownPeriod `json:"periods,omitempty"`
-	// These are many. So they are rows, with positions in Texts instead of texts.
+	// Messages and operations are numerous, so each is encoded compactly as a row of numbers. A
+	// string is represented by its index in Texts.
 	Messages   [][7]int64 `json:"messages,omitempty"`
 	Operations [][8]int64 `json:"operations,omitempty"`
 	Texts      []string   `json:"texts,omitempty"`
 
-	positions map[string]int64 // in Texts
+	positions map[string]int64 // index of each string in Texts
 }
 
 type shownPeriod struct {
@@ -69,8 +70,8 @@ func (d *data) text(s string) int64 {
 	return i
 }
 
-// nearest returns the items that are closest to a failure, or else the first ones. It adds a note
-// if it leaves some out.
+// nearest limits all to the given number of items. It keeps those closest in time to a failure, or
+// the first ones if there is no failure. If it drops items, it adds a note to d.
 func nearest[T any](d *data, what string, all []T, most int, timeOf func(T) int64) []T {
 	if len(all) <= most {
 		return all

@@ -16,22 +16,22 @@ const (
 	Snapshot
 	PreVote
 	Vote
-	Transfer  // of the leadership
-	Confirm   // a leader asks for a read whether it still leads
-	ReadIndex // a follower asks which entry a read must wait for
+	Transfer  // a leader asks another replica to take over the leadership
+	Confirm   // a leader checks that it still leads, before it answers a read
+	ReadIndex // a follower asks the leader which log entry a read must wait for
 )
 
 // Message is a request or reply between two replicas of a shard. It holds only numbers and names,
-// so that every run can afford to record it.
+// so it is cheap enough to record in every run.
 type Message struct {
 	Kind        Kind
 	Reply, Yes  bool
 	Shard       wire.Shard
 	From, To    string
 	Term        uint64
-	First, Last uint64 // log entries
+	First, Last uint64 // range of log entries
 	Sent        int64
-	Arrived     int64 // 0: never
+	Arrived     int64 // 0 if the message never arrived
 }
 
 // String describes the message in a sentence.
@@ -51,7 +51,8 @@ func (m *Message) String() string {
 	return text
 }
 
-// words describes the request, the reply yes, and the reply no. %s stands for the receiver.
+// words returns the format strings for the request, a positive reply and a negative reply. %s
+// stands for the receiver.
 func (m *Message) words() [3]string {
 	last := fmt.Sprintf("log entry %d", m.Last)
 	switch m.Kind {

@@ -10,7 +10,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// quote shortens keys and values, which may have megabytes.
+// quote shortens and quotes a key or a value. Values can be megabytes long.
 func quote(text string) string { return fmt.Sprintf("%q", clip(text, 24)) }
 
 func isWrite(o *lin.Operation) bool { return o.Kind != lin.Get && o.Kind != lin.List }
@@ -104,8 +104,9 @@ func (r *Run) aboutReply(e Evidence) string {
 	return strings.Join(facts, " ")
 }
 
-// answeredAlone reports whether it is known that a node got no confirmation during an operation.
-// For a write, the acknowledgement of a log entry may be one.
+// answeredAlone reports whether the recorded messages show that no other replica confirmed anything
+// to the answering node during the operation. For a write, the acknowledgement of a log entry also
+// counts as a confirmation.
 func (r *Run) answeredAlone(o *lin.Operation) bool {
 	return len(r.Messages) > 0 && !slices.ContainsFunc(r.Messages, func(m *Message) bool {
 		confirms := m.Kind == Confirm || m.Kind == ReadIndex || m.Kind == Entries && isWrite(o)

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// State says what is the case during a period.
+// State is the kind of a Period, such as a node being down or a link being cut.
 type State string
 
 // The states.
@@ -25,9 +25,9 @@ const (
 // Subject is what a period is about.
 type Subject struct {
 	State State      `json:"state"`
-	Node  string     `json:"node"`  // of a Fault: the names of all its nodes, or ""
-	Peer  string     `json:"peer"`  // of a Cut
-	Shard wire.Shard `json:"shard"` // of a Leader
+	Node  string     `json:"node"`  // for a Fault, the names of all affected nodes, or ""
+	Peer  string     `json:"peer"`  // for a Cut, the receiving node
+	Shard wire.Shard `json:"shard"` // for a Leader, the shard that Node leads
 }
 
 // Period is a state that lasts for some time.
@@ -35,12 +35,13 @@ type Period struct {
 	Subject
 	From  int64  `json:"from"`
 	To    int64  `json:"to"`
-	Text  string `json:"text"`  // Down: what the node does, such as "is killed"; Fault: its name
+	Text  string `json:"text"`  // for Down, what happened, such as "is killed"; for a Fault, its name
 	About string `json:"about"` // what a Fault does
-	Term  uint64 `json:"term"`  // of a Leader; 0: not known
+	Term  uint64 `json:"term"`  // for a Leader, its term, or 0 if not known
 }
 
-// Open is the end of a period that outlasts its run. JavaScript has no larger exact number.
+// Open is the end time of a period that has not ended when the run ends. JavaScript cannot
+// represent all larger integers exactly.
 const Open = 1 << 53
 
 func (p Period) covers(at int64) bool { return p.From <= at && at < p.To }
@@ -75,14 +76,16 @@ func (p Period) sentences() (begins, ends string) {
 	return fault + " begins", fault + " ends"
 }
 
-// Recorder collects periods during a run. Its zero value is ready, and safe for concurrent use.
+// Recorder collects periods during a run. Its zero value is ready to use. It is safe for concurrent
+// use.
 type Recorder struct {
 	mu      sync.Mutex
 	periods []Period
-	open    map[Subject]int // positions in periods
+	open    map[Subject]int // indexes in periods of the periods that have not ended
 }
 
-// Set says whether a state holds from now on. To say the same again changes nothing.
+// Set records whether the state s holds from the given time on. Repeating the same call has no
+// effect.
 func (r *Recorder) Set(at int64, s Subject, holds bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +96,8 @@ func (r *Recorder) Set(at int64, s Subject, holds bool) {
 	}
 }
 
-// Down says that the process of a node has ended. It then neither leads nor is paused.
+// Down records that the process of a node has ended. This also ends the node's Leader and Paused
+// periods.
 func (r *Recorder) Down(at int64, node, how string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,7 +109,8 @@ func (r *Recorder) Down(at int64, node, how string) {
 	r.begin(at, Subject{State: Down, Node: node}, how)
 }
 
-// Fault records a fault. It takes no time unless ends is called.
+// Fault records the beginning of a fault, and returns a function that records its end. If that
+// function is never called, the fault has no duration.
 func (r *Recorder) Fault(at int64, name, about, nodes string) (ends func(at int64)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

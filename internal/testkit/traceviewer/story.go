@@ -32,17 +32,18 @@ type keyOperation struct {
 	Text string `json:"text"`
 }
 
-// step is a marked event.
+// step is one event of a story.
 type step struct {
 	At   int64  `json:"at"`
 	Role role   `json:"role"`
 	Text string `json:"text"`
 	Note string `json:"note,omitempty"`
-	From string `json:"from"`         // where it happens
+	From string `json:"from"`         // the node at which the event happens, or Clients
 	To   string `json:"to,omitempty"` // the receiver, if something is sent
 }
 
-// role keeps what is proved apart from what only happened at that time.
+// role distinguishes the steps that prove a failure from those that merely happened at about the
+// same time.
 type role string
 
 const (
@@ -51,16 +52,17 @@ const (
 	violation    role = "violation"
 )
 
-// Clients is the name of all clients together, as the end of a link.
+// Clients stands for all clients together, as the sender or receiver of a step.
 const Clients = "clients"
 
 // storiesOfCheck limits the stories of one check, because one bug can fail it hundreds of times.
 const storiesOfCheck = 3
 
-// particulars are what differs between failures of one kind: keys, values, numbers and hashes.
+// particulars matches the details that differ between failures of the same kind: keys, values,
+// numbers and hashes.
 var particulars = regexp.MustCompile(`"[^"]*"|\w*\d\w*`)
 
-// stories returns the first failure of each kind, by time.
+// stories returns a story for the first failure of each kind, sorted by time.
 func (r *Run) stories() (list []story) {
 	// Of two checks that fail at the same time, the one with more evidence comes first.
 	failures := slices.SortedStableFunc(slices.Values(r.Failures), func(a, b Failure) int {
@@ -87,7 +89,7 @@ func (r *Run) story(f Failure) story {
 	}
 	for _, m := range f.Messages {
 		s.Steps = append(s.Steps, step{At: m.Sent, Role: evidence, Text: m.String(), From: m.From, To: m.To})
-		s.At = max(s.At, m.Sent) // a simulated node runs slightly ahead of the checks
+		s.At = max(s.At, m.Sent) // a simulated node's time can be slightly ahead of the checks' time
 	}
 	if o := f.Reply; o != nil {
 		if o.Receipt != nil {

@@ -9,8 +9,8 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// Violations returns a failure for each key whose history is not linearizable. One whose time is
-// not known is put at end.
+// Violations returns a failure for each key whose history is not linearizable. A failure whose time
+// is not known gets the time end.
 func Violations(report *lin.Report, end int64) (list []Failure) {
 	for i := range report.Keys {
 		k := &report.Keys[i]
@@ -51,11 +51,13 @@ func latest(history []lin.Operation, until int64) []lin.Operation {
 	return list
 }
 
-// mostSuspects limits the search for the wrong reply, which reads the history for each.
+// mostSuspects limits how many replies firstWrongReply examines, because it scans the history for
+// each of them.
 const mostSuspects = 200
 
-// firstWrongReply looks for a reply that a few others prove wrong. The reply that makes a violation
-// visible may be right: until then, a write of unknown outcome may have explained the wrong one.
+// firstWrongReply looks for a reply that one or two other operations prove wrong. The reply at
+// which a violation becomes visible may itself be correct: an earlier reply may be the wrong one,
+// and a write with an unknown outcome could explain it until then.
 func firstWrongReply(history []lin.Operation, visibleAt int64) Evidence {
 	if hasRepeatedWrites(history) {
 		return Evidence{}
@@ -79,10 +81,11 @@ func lastReplies(history []lin.Operation, most int, matches func(*lin.Operation)
 	return list[max(0, len(list)-most):]
 }
 
-// observes reports whether a reply tells the state of a key and changes nothing.
+// observes reports whether the operation only observed the state of its key, without changing it.
 func observes(o *lin.Operation) bool { return o.Kind == lin.Get || o.Output.Result != lin.OK }
 
-// contradiction returns the proof that a reply tells an old state, or nothing.
+// contradiction returns evidence that the reply to o shows an outdated state, or the zero Evidence
+// if it finds none.
 func contradiction(history []lin.Operation, o *lin.Operation) Evidence {
 	proved := func(format string, earlier ...lin.Operation) Evidence {
 		return Evidence{Summary: fmt.Sprintf(format, answerer(o), quote(o.Key)), Reply: o, Earlier: earlier}
@@ -103,7 +106,8 @@ func contradiction(history []lin.Operation, o *lin.Operation) Evidence {
 	return Evidence{}
 }
 
-// missedWrite finds an earlier write whose log entry comes after the one that a reply names.
+// missedWrite finds a write that was acknowledged before later was called, although its log index
+// is higher than the index in the receipt of later. It returns nil if there is none.
 func missedWrite(history []lin.Operation, later *lin.Operation) *lin.Operation {
 	if later.Receipt == nil || later.Receipt.Index == 0 {
 		return nil
@@ -114,8 +118,9 @@ func missedWrite(history []lin.Operation, later *lin.Operation) *lin.Operation {
 	})
 }
 
-// hasRepeatedWrites reports whether the checker could not merge the attempts of a write. The time
-// of an attempt then does not say when the write took effect.
+// hasRepeatedWrites reports whether the history has several attempts with the same idempotency key
+// that the checker could not merge. In that case, the times of an attempt do not show when the
+// write took effect.
 func hasRepeatedWrites(history []lin.Operation) bool {
 	attempts := map[string]int{}
 	for i := range history {
@@ -138,8 +143,8 @@ func lastBefore(history []lin.Operation, at int64, matches func(*lin.Operation) 
 	return last
 }
 
-// replacement finds the first reply with the value of a read, and a write that had replaced this
-// value before the read began.
+// replacement finds the first operation that wrote or returned the same version as read, and a
+// write that had replaced this version before read began.
 func replacement(history []lin.Operation, read *lin.Operation) (old, newer *lin.Operation) {
 	i := slices.IndexFunc(history, func(o lin.Operation) bool {
 		return o.Outcome == lin.Applied && o.Return < read.Call && o.Output.Revision == read.Output.Revision &&
@@ -154,7 +159,8 @@ func replacement(history []lin.Operation, read *lin.Operation) (old, newer *lin.
 	})
 }
 
-// undeletedWrite finds a write before a read that no delete can have followed.
+// undeletedWrite finds a write that was acknowledged before read began, and that no delete can have
+// undone before read returned. It returns nil if there is none.
 func undeletedWrite(history []lin.Operation, read *lin.Operation) *lin.Operation {
 	write := lastBefore(history, read.Call, func(o *lin.Operation) bool {
 		return isWrite(o) && o.Kind != lin.Delete

@@ -1,5 +1,5 @@
-// Command wasmbuild builds a program of this module for wasip1, with the log modules patched as
-// package wasm says.
+// Command wasmbuild builds a program of this module for wasip1. It patches the modules that store
+// the Raft log, as described in package wasm.
 //
 //	go run ./internal/testkit/wasmbuild -o kvorum.wasm
 //	go run ./internal/testkit/wasmbuild -vet

@@ -18,8 +18,8 @@ import (
 	"github.com/kvorum/kvorum/linearizability/transactions"
 )
 
-// Applications are small programs that use the Features, and check by themselves what they are
-// promised. Their keys are not in the history: see IsOfApplication.
+// Applications runs small clients that use the Features and check kvorum's promises themselves.
+// Their keys are not part of the recorded history; see IsOfApplication.
 type Applications struct {
 	Seed      uint64
 	Endpoints []string
@@ -30,29 +30,30 @@ type Applications struct {
 	Broken func(error)
 	// ClockError is how much faster than real time the clock of a node may be; 0.2 is 20 %.
 	ClockError float64
-	// WrongWallClocks: nodes and clients do not share a wall clock. Then the caller must check
-	// ApplicationsReport.DeadlineReads.
+	// WrongWallClocks says that the wall clocks of nodes and clients may differ. The caller must
+	// then check ApplicationsReport.DeadlineReads itself.
 	WrongWallClocks bool
-	Pause           time.Duration // mean time between two operations of each program; default 300 ms
-	// Tick, if not 0, lets the programs begin their operations close to multiples of it, so that
-	// they compete.
+	Pause           time.Duration // mean time between two operations of each client; default 300 ms
+	// Tick, if not 0, makes the clients begin their operations close to multiples of Tick, so that
+	// they compete with each other.
 	Tick time.Duration
-	// CatchUp is how long the cluster may take for what is due after the context has ended, such as
-	// the last events of a watch. The programs also go on for so long while a feature lacks
-	// its Needs. Set it only if all faults end with the context. 0: neither is done.
+	// CatchUp is how long the cluster may take, after the context has ended, to finish outstanding
+	// work such as delivering the last events of a watch. The clients also keep running for up to
+	// this long while a feature has not had enough of the successes in its Needs. Set CatchUp only
+	// if all faults end with the context. 0 disables both checks.
 	CatchUp time.Duration
 }
 
-// applicationPrefix is the first byte of all keys whose names they can choose.
+// applicationPrefix is the first byte of all keys whose names the Applications can choose freely.
 const applicationPrefix = "~"
 
-// IsOfApplication reports whether a key is not in the history, because one of the Applications has
-// it.
+// IsOfApplication reports whether a key belongs to the Applications, and is therefore not part of
+// the recorded history.
 func IsOfApplication(key string) bool {
 	return slices.ContainsFunc([]string{applicationPrefix, "lease:", "queue:", "election:"}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// WithoutApplications leaves out the commits of the Applications.
+// WithoutApplications returns the commits whose keys do not belong to the Applications.
 func WithoutApplications(all []lin.Commit) []lin.Commit {
 	var commits []lin.Commit
 	for _, c := range all {
@@ -63,7 +64,7 @@ func WithoutApplications(all []lin.Commit) []lin.Commit {
 	return commits
 }
 
-// sharedState is what the programs of one run know together.
+// sharedState is the state that all clients of one run share.
 type sharedState struct {
 	watched        *watchedKeys
 	registers      *registers
@@ -82,7 +83,7 @@ func newSharedState(ctx context.Context) *sharedState {
 	}
 }
 
-// Run runs the programs of the features until ctx ends. See CatchUp for the time after that.
+// Run runs the clients of the features until ctx ends. See CatchUp for what happens after that.
 func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	a.Pause = cmp.Or(a.Pause, 300*time.Millisecond)
 	if a.Features == nil {
@@ -126,7 +127,7 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	return ApplicationsReport{Successes: counted.all(), Undecided: undecided, DeadlineReads: shared.deadlines.unchecked}, nil
 }
 
-// application is one of the programs.
+// application is the state of one client of the Applications.
 type application struct {
 	Applications
 	ctx    context.Context
@@ -134,9 +135,9 @@ type application struct {
 	random *rand.Rand
 	number int
 
-	// The programs of a Set do not have these.
+	// The clients of a Set leave the following fields unset.
 	successes    *successes
-	due          context.Context // ends when all that is due after the last fault must have happened
+	due          context.Context // ends CatchUp after the clients were stopped; by then all outstanding work must be done
 	transport    *http.Transport
 	httpFailures int
 }
@@ -149,7 +150,8 @@ func (a Applications) program(ctx context.Context, number int) (*application, er
 	return &application{Applications: a, ctx: ctx, client: cl, random: rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number: number}, nil
 }
 
-// config is for the client of a program. Programs begin at different nodes.
+// config returns the configuration of the Go client for the application with this number. Different
+// applications begin at different nodes.
 func (a Applications) config(number int) client.Config {
 	turned := make([]string, 0, len(a.Endpoints))
 	for i := range a.Endpoints {
@@ -159,13 +161,13 @@ func (a Applications) config(number int) client.Config {
 		ConnectTimeout: 2 * time.Second, Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}}
 }
 
-// newClient returns a further client of a program, with other settings.
+// newClient returns an additional Go client, whose configuration is modified by change.
 func (p *application) newClient(number int, change func(*client.Config)) *client.Client {
 	config := p.config(number)
 	change(&config)
 	c, err := client.New(config)
 	if err != nil {
-		panic(err) // the program's first client has the same endpoints
+		panic(err) // cannot happen: the application's first Go client has the same endpoints
 	}
 	return c
 }
@@ -180,7 +182,7 @@ func (a Applications) connect(number int, attemptTimeout time.Duration) (*client
 	return cl, nil
 }
 
-// next waits for the next turn. It reports false when the time is over.
+// next pauses until the client's next turn. It returns false when the run is over.
 func (p *application) next() bool {
 	pause := time.Duration(p.random.ExpFloat64() * float64(p.Pause))
 	if p.Tick > 0 {
@@ -190,12 +192,13 @@ func (p *application) next() bool {
 	return p.sleep(pause)
 }
 
-// sleep reports false when the time is over.
+// sleep waits for d. It returns false when the run is over.
 func (p *application) sleep(d time.Duration) bool {
 	return await.Sleep(p.ctx, d) && p.ctx.Err() == nil
 }
 
-// leastLife is how long a key with a time to live is certainly there, by the clock of a program.
+// leastLife returns the shortest time, on the client's clock, for which a key with this time to
+// live is guaranteed to exist.
 func (p *application) leastLife(ttl time.Duration) time.Duration {
 	return leastLife(ttl, p.ClockError)
 }
@@ -211,8 +214,8 @@ func (p *application) report(broken error) {
 	}
 }
 
-// eventually calls unfinished until it returns nil. It reports the last error if that takes until
-// long after the last fault.
+// eventually calls unfinished until it returns nil. If it still fails when p.due has ended, long
+// after the last fault, the last error is reported as a broken promise (unless CatchUp is 0).
 func (p *application) eventually(unfinished func() error) {
 	err := unfinished()
 	for ; err != nil && p.due.Err() == nil; err = unfinished() {
@@ -223,7 +226,7 @@ func (p *application) eventually(unfinished func() error) {
 	}
 }
 
-// check reports errors that a correct client never gets.
+// check reports a broken promise if err is an error that a correct client should never get.
 func (p *application) check(err error) {
 	if isUnexpected(err) {
 		p.Broken(ValidRequest.errorf("an application's request was refused: %v", err))

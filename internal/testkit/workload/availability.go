@@ -14,14 +14,15 @@ import (
 // AvailabilityProbe writes at a fixed interval, to measure when a shard executes writes.
 type AvailabilityProbe struct {
 	Credentials
-	First int // number of the first client; there are as many as keys
+	First int // number of the first client; there is one client for each key
 	// Endpoints are base URLs. Each client uses only one, so that a node that hangs does not delay
 	// the puts to others.
 	Endpoints []string
-	Keys      []string // each client has one
+	Keys      []string // each client writes one of these keys
 	Every     time.Duration
-	// Limit is the timeout of a put. Each client writes every len(Keys) * Every, which should be
-	// clearly longer, because a client that is still waiting skips its turn.
+	// Limit is the timeout of a put. Each client writes once every len(Keys) * Every. That interval
+	// should be clearly longer than Limit, because a client that is still waiting for a reply skips
+	// its turn.
 	Limit time.Duration
 }
 

@@ -17,11 +17,12 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// With backups, a client that is not bound takes a backup in one of backupIn turns.
+// If Config.Backups is set, a client that is not bound takes a backup once in backupIn turns, on
+// average.
 const backupIn = 20
 
-// backupTurns decides when a client takes a backup. It has its own random numbers, so that the
-// other operations of the client stay the same.
+// backupTurns decides when a client takes a backup. It has its own random generator, so that
+// enabling backups does not change the client's other operations.
 type backupTurns struct {
 	random   *rand.Rand
 	restored bool // the keys were restored before
@@ -37,8 +38,8 @@ func (w *worker) backupStep() bool {
 	case w.isBound:
 		return false
 	case w.Backups && w.backups.random.IntN(backupIn) == 0:
-		// A node can't block writes again at once for the next backup, so the second one begins
-		// while writes continue.
+		// Take two backups in a row. A node cannot block writes again right after a backup, so the
+		// second backup begins while writes continue.
 		for range 2 {
 			w.executeWithin(w.OperationTimeout, w.nextBackup())
 		}
@@ -50,8 +51,8 @@ func (w *worker) backupStep() bool {
 	return true
 }
 
-// nextBackup returns a listing of keys at one moment. It lists all keys. If listings use prefixes
-// longer than one byte, it lists the keys whose prefix is one byte shorter.
+// nextBackup returns the operation that represents a backup in the history: a snapshot listing. Its
+// prefix is one byte shorter than that of ordinary listings, so by default it covers all keys.
 func (w *worker) nextBackup() *lin.Operation {
 	key := w.Keys[w.backups.random.IntN(len(w.Keys))]
 	return &lin.Operation{Client: w.number, Kind: lin.List, Listing: &lin.Listing{Snapshot: true, Prefix: key[:min(len(key), w.PrefixBytes-1)]}}
@@ -95,11 +96,12 @@ func readBackup(in io.Reader, into *lin.Listing) error {
 }
 
 const (
-	// restoreTime limits the restore. All other clients wait for it. It is the longest operation.
+	// restoreTime is the timeout of the restore, for which all other clients wait. No other
+	// operation takes longer.
 	restoreTime = 11 * time.Second
 
 	restoreBaseRevision = 1 << 41
-	restoredRevision    = 100 // of the first key, and so on
+	restoredRevision    = 100 // the key with index i is restored with revision restoredRevision+i
 )
 
 // restoreLines returns the operations that restore every second key.
@@ -111,7 +113,8 @@ func restoreLines(keys []string) (lines []wire.BatchOperation) {
 	return lines
 }
 
-// restore uses a separate client, which ends before the others begin.
+// restore performs the restore if Config.Restore is set. It uses a separate client, which ends
+// before the other clients begin.
 func (c Config) restore(ctx context.Context, r Recorder) (done bool, err error) {
 	if !c.Restore {
 		return false, nil
@@ -146,7 +149,7 @@ func (w *worker) restore(ctx context.Context) bool {
 	return done
 }
 
-// restoreAll sends all keys again until all are restored or ctx ends.
+// restoreAll sends the whole batch repeatedly, until all keys are restored or ctx ends.
 func (w *worker) restoreAll(ctx context.Context, lines []wire.BatchOperation) bool {
 	prepared := false
 	for ctx.Err() == nil {
@@ -178,8 +181,8 @@ func (w *worker) allRestored(ctx context.Context, lines []wire.BatchOperation) b
 	return all
 }
 
-// restoreLate repeats a restore that has finished long ago, like a network that delivers a delayed
-// copy. It must not restore any key.
+// restoreLate resends a restore that finished long ago, as if the network had delivered a delayed
+// copy of the request. The copy must not restore any key.
 func (w *worker) restoreLate() {
 	ctx, cancel := context.WithTimeout(context.Background(), w.OperationTimeout)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// maxBatch operations are sent in one request.
+// maxBatch is the largest number of operations in one batch.
 const maxBatch = 8
 
 // batch sends some operations in one request. In the history, each is an operation of its own that
@@ -43,8 +43,8 @@ func (w *worker) batch(timeout time.Duration) {
 	}
 }
 
-// nextBatch draws the operations of a batch. In every second batch, no key occurs twice and all
-// writes are safe to repeat, so the client may send it again.
+// nextBatch generates the operations of a batch. In about half of the batches, no key occurs twice
+// and all writes have idempotency keys, so that the Go client may retry the batch.
 func (w *worker) nextBatch() []*lin.Operation {
 	list := make([]*lin.Operation, 2+w.random.IntN(maxBatch-1))
 	if w.random.IntN(2) == 0 {
@@ -62,8 +62,8 @@ func (w *worker) nextBatch() []*lin.Operation {
 	return list
 }
 
-// nextInBatch draws an operation that a batch may contain: no listings, and only linearizable
-// reads.
+// nextInBatch generates an operation that a batch may contain. That excludes listings, and reads
+// that are not linearizable.
 func (w *worker) nextInBatch(key string) *lin.Operation {
 	o := w.nextOn(key)
 	if o.Kind == lin.List {
@@ -96,7 +96,8 @@ func batchLine(o *lin.Operation) wire.BatchOperation {
 	return line
 }
 
-// recordLine enters a result of a batch into the operation of the history.
+// recordLine stores the result of one line of a batch in the corresponding operation of the
+// history.
 func recordLine(o *lin.Operation, result wire.BatchResult) {
 	if problem := result.Problem; problem != nil {
 		recordOutcome(o, wire.Receipt{}, &client.Error{Outcome: result.Outcome, Code: problem.Code, Status: result.Status, Problem: problem})

@@ -10,11 +10,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// bulkKeys is more than a page of a listing has, and than one log entry deletes or lets expire.
+// bulkKeys is more keys than fit into one page of a listing, and more than one log entry can delete
+// or expire.
 const bulkKeys = 1150
 
-// storeInBulk stores many keys, nearly all in one shard, and removes them by their prefix or by
-// expiry. It ends after one whole round, because that takes as much CPU time as a short run.
+// storeInBulk stores many keys, nearly all in one shard, and removes them by a prefix delete or by
+// expiry. It returns after the first complete round, because one round takes as much CPU time as a
+// whole short run.
 func (p *application) storeInBulk() {
 	for round := 0; p.sleep(time.Duration(p.random.IntN(3000)) * time.Millisecond); round++ {
 		prefix, ttl := fmt.Sprintf("%sbulk%d/", applicationPrefix, round), oneOf(p.random, 0, 0, longestShortTTL)
@@ -42,18 +44,20 @@ func (p *application) storeInBulk() {
 	}
 }
 
-// putMany returns the keys in order, if all were stored.
+// putMany stores bulkKeys keys and returns them in order. ok reports whether all of them were
+// stored.
 func (p *application) putMany(prefix string, ttl time.Duration) (keys []string, ok bool) {
 	var puts []wire.BatchOperation
 	for i := range bulkKeys {
-		last := '0' + 24*(i%3) // in the same shard, if the number of shards divides 24
+		last := '0' + 24*(i%3) // these last bytes select the same shard if the number of shards divides 24
 		if i%16 == 0 {
 			last += i % 7
 		}
 		keys = append(keys, fmt.Sprintf("%s%04d%c", prefix, i, last))
 		puts = append(puts, wire.BatchOperation{Op: "put", Key: []byte(keys[i]), TTL: uint64(ttl.Milliseconds()), IdempotencyKey: prefix, IdempotencyNumber: uint64(i + 1)})
 	}
-	// As kvorum import does: what has failed is sent again, and a passed number was executed.
+	// Resend the failed puts, as kvorum import does. CodeIdempotencyPassed means that an earlier
+	// attempt has already executed the put.
 	for len(puts) > 0 && p.next() {
 		var failed []wire.BatchOperation
 		for i, r := range sendAsBatch(p.client, puts) {
@@ -66,7 +70,7 @@ func (p *application) putMany(prefix string, ttl time.Duration) (keys []string, 
 	return keys, len(puts) == 0
 }
 
-// removeMany returns nil when the keys are gone.
+// removeMany deletes the keys with the prefix if byDelete is set, and returns nil if they are gone.
 func (p *application) removeMany(prefix string, byDelete bool) error {
 	if byDelete {
 		if _, err := p.client.DeletePrefix(context.Background(), prefix, nil); err != nil {

@@ -10,17 +10,18 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// compare changes two keys in different slots, if both are as it knows them: nobody else writes
-// them. In half of its transactions one comparison is wrong. Then it must get the present values,
-// and nothing may change. After an unknown outcome it takes new keys, as the old ones may still
-// change.
+// compare tests transactions with comparisons. It is the sole writer of two keys in different
+// slots, and each transaction updates both keys if they have the expected value. In half of the
+// transactions one comparison is deliberately false; such a transaction must return the current
+// values and change nothing. After an unknown outcome compare switches to new keys, because the old
+// ones may still change.
 func (p *application) compare() {
-	value, generation := "", 0 // of both keys; "": they are absent
+	value, generation := "", 0 // value is the value of both keys, or "" if they are absent
 	for n := 1; p.next(); n++ {
-		if n%8 == 0 { // a lock on an absent key is a case of its own
+		if n%8 == 0 { // switch to new keys regularly, because locking an absent key is a special case
 			value, generation = "", generation+1
 		}
-		wrong := p.random.IntN(4) // this comparison; 2 and 3: none
+		wrong := p.random.IntN(4) // index of the false comparison; 2 and 3 mean that both are true
 		next := strconv.Itoa(n)
 		var request wire.TransactionRequest
 		for i := range 2 {
@@ -35,7 +36,7 @@ func (p *application) compare() {
 		}
 		var reading sync.WaitGroup
 		running, ended := context.WithCancel(context.Background())
-		if wrong > 1 { // only this goroutine uses p.random meanwhile
+		if wrong > 1 { // the new goroutine is the only user of p.random until it ends
 			reading.Go(func() { p.readInTurn(running, request.Else) })
 		}
 		reply, err := p.client.Transact(context.Background(), request)
@@ -60,12 +61,13 @@ func (p *application) compare() {
 	}
 }
 
-// mostReadsInTurn limits the load of readInTurn while a transaction takes long.
+// mostReadsInTurn limits the number of reads that readInTurn sends during a slow transaction.
 const mostReadsInTurn = 12
 
-// readInTurn reads keys one after the other, until the transaction that writes them has ended. They
-// get the same growing numbers together, so no read may find a lower one than the read before. Only
-// reads outside of transactions show whether a read waits for a locked key.
+// readInTurn reads the keys alternately until the transaction that writes them has ended. Each
+// transaction sets all keys to the same, higher number, so no read may return a lower number than
+// an earlier read. The reads are not transactions, because the purpose is to check that a plain
+// read waits for a locked key.
 func (p *application) readInTurn(running context.Context, gets []wire.BatchOperation) {
 	highest := 0
 	for i := 0; i < mostReadsInTurn && running.Err() == nil; i++ {
@@ -74,7 +76,7 @@ func (p *application) readInTurn(running context.Context, gets []wire.BatchOpera
 		if !item.isAnswer() {
 			return
 		}
-		n, _ := strconv.Atoi(string(item.Value)) // an absent key has 0
+		n, _ := strconv.Atoi(string(item.Value)) // an absent key counts as 0
 		if n < highest {
 			p.Broken(TransactionAtomicity.errorf("%s has %d, after a key that is written together with it had %d", key, n, highest))
 		}
@@ -96,8 +98,8 @@ func (p *application) readInSomeWay(key string) result {
 	return get(p.client, key)
 }
 
-// outcomeOfTransaction is Unknown also for a transaction that an earlier attempt has executed: its
-// results are not known.
+// outcomeOfTransaction returns the outcome of a transaction. It treats a replayed reply as Unknown,
+// because such a reply lacks the results of the attempt that executed the transaction.
 func outcomeOfTransaction(reply wire.TransactionReply, err error) wire.Outcome {
 	if reply.Replayed {
 		return wire.Unknown

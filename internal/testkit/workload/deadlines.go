@@ -11,10 +11,11 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 )
 
-// deadlineSlack covers coarse clocks.
+// deadlineSlack is the tolerance for clocks with a coarse resolution.
 const deadlineSlack = 20 * time.Millisecond
 
-// DeadlineRead is what a request found of a key with a deadline. All times are the client's.
+// DeadlineRead records whether a read found a key that has a deadline. All times are on the
+// client's clock.
 type DeadlineRead struct {
 	Key          string
 	Deadline     time.Time
@@ -23,8 +24,8 @@ type DeadlineRead struct {
 	Present      bool
 }
 
-// WallClockErrors returns the least and the most by which the wall clock of any node was ahead of
-// the client's between two times. They are negative for a clock that was behind.
+// WallClockErrors returns the smallest and the largest amount by which any node's wall clock was
+// ahead of the client's between from and to. An amount is negative for a clock that was behind.
 type WallClockErrors func(from, to time.Time) (least, most time.Duration)
 
 // Check returns an error if the key was present although all clocks had passed its deadline, or
@@ -41,7 +42,7 @@ func (r DeadlineRead) Check(clocks WallClockErrors) error {
 	return nil
 }
 
-// deadlines is the program that stores keys with a deadline.
+// deadlines is the state of the client that stores keys with a deadline.
 type deadlines struct {
 	unchecked []DeadlineRead // see Applications.WrongWallClocks
 }
@@ -50,7 +51,7 @@ func (d *deadlines) run(p *application) {
 	for n := 0; p.next(); n++ {
 		r := DeadlineRead{Key: fmt.Sprintf("%sdeadline%d-%c", applicationPrefix, n, 'a'+n%26), Written: time.Now()}
 		r.Deadline = r.Written.Add(time.Duration(200+p.random.IntN(1000)) * time.Millisecond).Truncate(time.Millisecond)
-		if n%4 == 3 { // it has passed also by a clock that is far behind
+		if n%4 == 3 { // use a deadline that has passed even on a clock that is far behind
 			r.Deadline = r.Deadline.Add(-24 * time.Hour)
 		}
 		_, err := p.client.Put(context.Background(), r.Key, []byte("x"), client.ExpiresAt(r.Deadline), client.Once())
@@ -61,7 +62,8 @@ func (d *deadlines) run(p *application) {
 	}
 }
 
-// touch may read or compare a key in a transaction, mostly across shards. Its expiry must stay.
+// touch sometimes reads or compares the key in a transaction, which usually spans shards. That must
+// not change the key's expiry.
 func (p *application) touch(key string) {
 	t := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: fmt.Appendf(nil, "%stouched-%c", applicationPrefix, 'a'+p.random.IntN(4)), Value: []byte("x")}}}
 	switch p.random.IntN(4) {
@@ -77,7 +79,8 @@ func (p *application) touch(key string) {
 	p.check(err)
 }
 
-// follow looks for a key before its deadline, just after it, and later.
+// follow checks whether the key exists shortly before its deadline, just after it, and somewhat
+// later.
 func (d *deadlines) follow(p *application, r DeadlineRead) {
 	wasAbsent := false
 	for _, offset := range []time.Duration{-100 * time.Millisecond, deadlineSlack + time.Millisecond, 300 * time.Millisecond} {
@@ -104,7 +107,8 @@ func (d *deadlines) follow(p *application, r DeadlineRead) {
 	}
 }
 
-// isPresent looks for a key by a get, a listing or a condition.
+// isPresent reports whether the key exists. It finds out by a get, a listing or a conditional
+// delete that fails.
 func (p *application) isPresent(key string) (bool, error) {
 	ctx := context.Background()
 	switch p.random.IntN(4) {
@@ -114,7 +118,7 @@ func (p *application) isPresent(key string) (bool, error) {
 		}
 		return false, nil
 	case 1:
-		_, err := p.client.Delete(ctx, key, client.IfRevision(wire.MaxBaseRevision)) // no key has it
+		_, err := p.client.Delete(ctx, key, client.IfRevision(wire.MaxBaseRevision)) // no key has this revision
 		if refusal := (*client.Error)(nil); errors.Is(err, client.ErrPreconditionFailed) && errors.As(err, &refusal) && refusal.Problem != nil {
 			return refusal.Problem.Revision > 0, nil
 		}
@@ -127,7 +131,8 @@ func (p *application) isPresent(key string) (bool, error) {
 	return true, err
 }
 
-// expire stores keys with a time to live, and reads them until they are gone: not too early.
+// expire stores keys with a time to live, reads each key until it is gone, and checks that it did
+// not expire too early.
 func (p *application) expire() {
 	for n := 0; p.next(); n++ {
 		key, ttl := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26), time.Duration(200+p.random.IntN(2000))*time.Millisecond

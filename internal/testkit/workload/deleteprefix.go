@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// deleteByPrefix stores keys in several slots, deletes some by their prefix, and then the others.
-// Each round has new keys, because a delete of unknown outcome may take effect later.
+// deleteByPrefix stores keys in several slots, deletes some of them by prefix, and then deletes the
+// rest. Each round uses new keys, because a delete with an unknown outcome may take effect later.
 func (p *application) deleteByPrefix() {
 	for round := 0; p.next(); round++ {
 		all := fmt.Sprintf("%sprefix%d/", applicationPrefix, round)
@@ -32,7 +32,8 @@ func (p *application) deleteByPrefix() {
 	}
 }
 
-// deleteAndCheck deletes by prefix, and reads the keys, which all existed before.
+// deleteAndCheck deletes by prefix, and checks that exactly the matching keys are gone. All the
+// given keys must exist when it is called.
 func (p *application) deleteAndCheck(prefix string, keys []string) {
 	count, err := p.client.DeletePrefix(context.Background(), prefix, nil)
 	p.check(err)
@@ -59,7 +60,7 @@ func (p *application) deleteAndCheck(prefix string, keys []string) {
 	if err == nil {
 		p.succeeded(PrefixDeleted)
 	}
-	if count > matching { // it is lower if a reply was lost
+	if count > matching { // the count may be too low if a reply was lost
 		p.Broken(PrefixDelete.errorf("a delete of the prefix %s counted %d of %d keys", prefix, count, matching))
 	}
 }

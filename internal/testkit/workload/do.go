@@ -13,7 +13,7 @@ import (
 // MaxStale is the maximum age that clients allow in bounded reads.
 const MaxStale = 2 * time.Second
 
-// do sends o and enters the reply into it.
+// do sends o and stores the reply in o.Output.
 func (w *worker) do(ctx context.Context, o *lin.Operation) (wire.Receipt, error) {
 	switch o.Kind {
 	case lin.Get:
@@ -73,21 +73,21 @@ func (w *worker) get(ctx context.Context, o *lin.Operation) (wire.Receipt, error
 	return item.Receipt, err
 }
 
-// If a client knows the key, one read of this many asks for the value only if it has changed, and
-// one only if it has not.
+// If a client knows the value of a key, one read in readIfChangedIn asks for the value only if it
+// has changed, and one read in readIfSameIn only if it has not changed.
 const (
 	readIfChangedIn = 6
 	readIfSameIn    = 12
 )
 
-// readCondition is the condition of a read on a key whose value the client knows. At most one field
-// is set.
+// readCondition is the condition of a read on a key whose value the client knows. At most one of
+// ifChanged and ifSame is set.
 type readCondition struct {
 	seen
 	ifChanged, ifSame bool
 }
 
-// readCondition draws a condition.
+// readCondition chooses a random condition, or none, for a read of the key.
 func (w *worker) readCondition(key string) (c readCondition) {
 	last := w.seen[key]
 	if last.revision == 0 || w.optionsRandom == nil {
@@ -151,7 +151,8 @@ func isUnexpectedCode(code wire.Code) bool {
 	return false
 }
 
-// recordOutcome enters the result of the client package into the operation of the history.
+// recordOutcome stores the receipt and the error that the Go client returned in the operation of
+// the history.
 func recordOutcome(o *lin.Operation, receipt wire.Receipt, err error) {
 	o.Outcome = lin.Outcome(client.OutcomeOf(err))
 	var e *client.Error

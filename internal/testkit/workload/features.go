@@ -6,25 +6,27 @@ import (
 	"strings"
 )
 
-// Feature is a part of kvorum, with the programs that use it and check its promises. A simulated
-// run has only a few features, so that each gets enough operations to reach its rare states (Groce
-// et al., Swarm Testing, 2012).
+// Feature is a part of kvorum, together with the clients that use it and check its promises. A
+// simulated run enables only a few features, so that each gets enough operations to reach its rare
+// states (Groce et al., Swarm Testing, 2012).
 type Feature struct {
 	Name string
-	// Weight says how often seeds select it, relative to the other features.
+	// Weight says how often the simulator selects this feature, relative to the other features.
 	Weight int
-	// Needs are the successes without which its programs have checked nothing.
+	// Needs lists the successes that must occur in a run. Without them, the feature's clients have
+	// checked nothing.
 	Needs []Success
-	// SpansShards says that it is about transactions across shards.
+	// SpansShards says that the feature tests transactions across shards.
 	SpansShards bool
 
-	programs func(*sharedState) []program // nil: the clients of Run have this feature
+	programs func(*sharedState) []program // nil if the feature is tested by the clients of the package-level Run
 }
 
-// program is one client. It returns when application.next reports false.
+// program is the main function of one client. It returns when application.next returns false.
 type program = func(*application)
 
-// The features that the clients of Run have: see Config.Restore and Config.Backups.
+// These features are tested by the clients of the package-level Run; see Config.Restore and
+// Config.Backups.
 const (
 	FeatureRestore = "restore"
 	FeatureBackups = "backups"
@@ -32,16 +34,17 @@ const (
 
 // Features that need certain settings of the nodes.
 const (
-	FeatureTokens = "tokens" // a secret
-	FeatureBulk   = "bulk"   // log entries with many operations, or it is slow
-	FeatureEvents = "events" // often a short history of changes, or no watch resumes beyond it
-	FeatureExpiry = "expiry" // wall clocks that are about right, or it checks little
+	FeatureTokens = "tokens" // needs a cluster secret
+	FeatureBulk   = "bulk"   // is slow if the nodes' batch and queue limits are lowered
+	FeatureEvents = "events" // needs a short change history in some runs, so that watches also resume from expired positions
+	FeatureExpiry = "expiry" // checks little unless the wall clocks are about right
 )
 
 // Features returns all features.
 func Features() []Feature { return append(defaultFeatures(), exactFeatures()...) }
 
-// exactFeatures need endpoints that are nodes of this release, and clients that are never delayed.
+// exactFeatures returns the features whose checks require that the endpoints are nodes of this
+// release, and that clients are never delayed.
 func exactFeatures() []Feature {
 	return []Feature{
 		{Name: "writes", Weight: 4, Needs: []Success{Modeled}, programs: owners(1, (*owner).writeOne, (*owner).readWeakly, (*owner).callTogether, (*owner).transact)},
@@ -69,7 +72,7 @@ func exactFeatures() []Feature {
 	}
 }
 
-// defaultFeatures work with any cluster, also behind a proxy.
+// defaultFeatures returns the features that work with any cluster, even behind a proxy.
 func defaultFeatures() []Feature {
 	return []Feature{
 		{Name: FeatureRestore, Weight: 3},
@@ -101,7 +104,7 @@ func always(programs ...program) func(*sharedState) []program {
 	return func(*sharedState) []program { return programs }
 }
 
-// IsApplication reports whether Applications.Run has programs for the feature.
+// IsApplication reports whether the feature is tested by Applications.Run.
 func (f Feature) IsApplication() bool { return f.programs != nil }
 
 // FeaturesNamed returns the features with these names, in the order of Features. The error for an

@@ -30,7 +30,7 @@ func (w *worker) grow() {
 		if len(Elements(read.Output.Value)) >= maxElements {
 			i = (i + 1) % len(w.Lists)
 			if i == 0 {
-				return // all are full, or this was the last
+				return // the last list is full
 			}
 			continue
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// The programs of this file play both the holder of something and those who wait for it.
+// handoverTTL is the time to live of the claims in this file. Each client here plays both the
+// holder of a claim and those that wait for it.
 
 const handoverTTL = time.Second
 
@@ -29,7 +30,8 @@ type claim struct {
 	release func(context.Context) error
 }
 
-// claimer waits for the claim with a name. isFirst says that nobody has had it.
+// claimer waits for the claim with the given name and takes it. isFirst says that nobody has held
+// the claim before.
 type claimer func(ctx context.Context, c *client.Client, name string, isFirst bool) (claim, error)
 
 func claimLock(ctx context.Context, c *client.Client, name string, _ bool) (claim, error) {
@@ -67,11 +69,12 @@ func (c cuttableConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// handOver takes a claim while another client waits for it. The holder releases it, or is cut off.
+// handOver takes a claim and lets a second Go client wait for it. The holder then either releases
+// the claim or is cut off from the cluster, and the waiter must get the claim.
 func (p *application) handOver() {
 	var isCut atomic.Bool
 	holder := p.newClient(p.number+1, func(c *client.Config) {
-		c.Consistency = wire.Stale // the recipes must not depend on the default
+		c.Consistency = wire.Stale // locks, elections and queues must not depend on the default consistency
 		c.Retry.Base = 100 * time.Millisecond
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := p.dial(ctx, address)
@@ -106,7 +109,8 @@ func (p *application) handOver() {
 	}
 }
 
-// cutOff ends the renewals of a holder. It must give up before its time to live is over.
+// cutOff blocks the holder's connections, so that it cannot renew its claim. The holder must report
+// the claim as lost before the time to live is over.
 func (p *application) cutOff(name string, held claim, isCut *atomic.Bool) {
 	isCut.Store(true)
 	select {
@@ -116,20 +120,23 @@ func (p *application) cutOff(name string, held claim, isCut *atomic.Bool) {
 	}
 }
 
-// checkWait reports a wait that has lasted until long after the last fault.
+// checkWait reports a broken promise if a waiter still did not have the claim long after the last
+// fault.
 func (p *application) checkWait(name string, err error) {
 	if p.check(err); err != nil && p.due.Err() != nil && p.CatchUp > 0 {
 		p.Broken(LockProgress.errorf("%s is free, and its waiter does not get it: %v", name, err))
 	}
 }
 
-// checkSuccessor is called when the second holder has just got the claim.
+// checkSuccessor checks that the second holder has a higher token, and that the first holder knows
+// that it has lost the claim. Call it as soon as the second holder has the claim.
 func (p *application) checkSuccessor(name string, first, second claim) {
 	p.succeeded(HandedOver)
 	if second.holder.Token() <= first.holder.Token() {
 		p.Broken(LockFencing.errorf("%s has the token %d after %d", name, second.holder.Token(), first.holder.Token()))
 	}
-	// A holder allows for clocks that are a tenth too fast. Those of a run may be faster.
+	// A holder assumes that the nodes' clocks run at most 10% too fast. The clocks of a run may be
+	// faster, so the holder gets extra time to notice its loss.
 	grace := max(0, handoverTTL*9/10-p.leastLife(handoverTTL)) + 10*time.Millisecond
 	select {
 	case <-first.holder.Lost():
@@ -138,7 +145,8 @@ func (p *application) checkSuccessor(name string, first, second claim) {
 	}
 }
 
-// checkStillHeld asks for a claim for a short time. A late release must not have freed it.
+// checkStillHeld briefly tries to take a claim that is held, to check that the late release by the
+// previous holder has not freed it.
 func (p *application) checkStillHeld(name string, held claim, take claimer) {
 	ctx, cancel := context.WithTimeout(p.ctx, handoverTTL/10)
 	defer cancel()
@@ -148,8 +156,9 @@ func (p *application) checkStillHeld(name string, held claim, take claimer) {
 	}
 }
 
-// lineUp lets waiters arrive one after the other at a lock that it holds. They must get it in this
-// order, unless the round takes so long that a ticket may have expired.
+// lineUp holds a lock while several waiters arrive one after the other. They must get the lock in
+// the order of their arrival, unless the round takes so long that a waiter's ticket may have
+// expired.
 func (p *application) lineUp() {
 	const waiters = 3
 	for n := 0; p.sleep(time.Duration(p.random.IntN(2000)) * time.Millisecond); n++ {
@@ -171,7 +180,7 @@ func (p *application) lineUp() {
 			})
 			for tickets := []string(nil); len(tickets) <= i && isInTime(); {
 				time.Sleep(30 * time.Millisecond)
-				tickets, _ = p.keysWithPrefix(applicationPrefix + name + "/queue/") // after an error it asks again
+				tickets, _ = p.keysWithPrefix(applicationPrefix + name + "/queue/") // after an error, the loop tries again
 			}
 		}
 		p.check(first.Release(context.Background()))

@@ -21,14 +21,14 @@ import (
 // httpRequest is a request that does not use the Go client. It goes to one node, and only once.
 type httpRequest struct {
 	method, target, body string
-	header               []string // names and values in turn
+	header               []string // alternating names and values
 }
 
 func (r httpRequest) String() string {
 	return fmt.Sprintf("%s %.100s %q %.200q", r.method, r.target, r.header, r.body)
 }
 
-// httpReply has the status 0 if no whole reply came.
+// httpReply is the reply to an httpRequest. Its status is 0 if no complete reply arrived.
 type httpReply struct {
 	status  int
 	header  http.Header
@@ -38,7 +38,8 @@ type httpReply struct {
 
 func (r httpReply) String() string { return fmt.Sprintf("%d %.200q", r.status, r.body) }
 
-// isFinal is false for replies that faults can cause.
+// isFinal reports whether the reply is a definite answer, as opposed to a temporary failure that a
+// fault may have caused.
 func (r httpReply) isFinal() bool {
 	return r.status != 0 && r.status <= http.StatusInternalServerError && r.status != http.StatusTooManyRequests && r.problem.Code != wire.CodeTransactionConflict
 }
@@ -54,7 +55,7 @@ func (a Applications) newTransport() *http.Transport {
 	return &http.Transport{TLSClientConfig: a.TLS, DisableCompression: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return a.dial(ctx, address) }}
 }
 
-// request stays with a node as long as that answers.
+// request sends r. It keeps using the same node until that node fails to give a final reply.
 func (p *application) request(r httpRequest) httpReply {
 	reply := p.requestAt(p.Endpoints[(p.number+p.httpFailures)%len(p.Endpoints)], p.Token, r)
 	if !reply.isFinal() {
@@ -63,13 +64,14 @@ func (p *application) request(r httpRequest) httpReply {
 	return reply
 }
 
-// requestAt also checks what all replies have in common. It does not read the events of a watch.
+// requestAt sends r to one endpoint, and checks the headers and the error body that all replies
+// must have. It does not read the events of a watch.
 func (p *application) requestAt(endpoint, token string, r httpRequest) httpReply {
 	ctx, cancel := context.WithTimeout(context.Background(), 700*time.Millisecond)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.target, strings.NewReader(r.body))
 	if err != nil {
-		panic(err) // the programs escape their keys
+		panic(err) // cannot happen: the callers escape their keys
 	}
 	for i := 0; i < len(r.header); i += 2 {
 		request.Header.Add(r.header[i], r.header[i+1])
@@ -100,14 +102,15 @@ func (p *application) requestAt(endpoint, token string, r httpRequest) httpReply
 	return reply
 }
 
-// Credentials are for a cluster with a secret, as in client.Config. They may be empty.
+// Credentials are needed for a cluster that has a secret; see client.Config. They may be empty.
 type Credentials struct {
 	Token string
 	TLS   *tls.Config
 }
 
-// losingReplies gives the programs clients that lose some replies and do not retry. Otherwise a
-// call ends as unknown only in an outage, which locks and leases do not survive.
+// losingReplies wraps the given clients so that their Go clients lose some replies and do not
+// retry. Without this, a call would end as unknown only during an outage, and locks and leases do
+// not survive an outage.
 func losingReplies(programs ...program) (changed []program) {
 	for _, run := range programs {
 		changed = append(changed, func(p *application) {
@@ -130,7 +133,9 @@ func losingReplies(programs ...program) (changed []program) {
 	return changed
 }
 
-// breakingConn fails after some reads, when the next data have arrived. It allows one reader.
+// breakingConn is a connection that fails after a number of reads. The failing read first waits for
+// data and discards them, so the reply is lost after the server has sent it. Only one goroutine may
+// read.
 type breakingConn struct {
 	net.Conn
 	readsLeft int

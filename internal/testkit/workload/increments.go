@@ -9,12 +9,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// counters is the number of keys of count. They are in different slots, so that a split moves some
-// of them.
+// counters is the number of keys that count increments. They are in different slots, so that a
+// split moves some of them.
 const counters = 12
 
-// count increments numbers of its own, in turn by a batch and by the call for one key. It repeats
-// some increments under their idempotency key, and must get the first sum again.
+// count increments counters of which it is the sole writer, alternately in a batch and by a single
+// call. It repeats some increments with the same idempotency key, and the repeat must return the
+// same sum.
 func (p *application) count() {
 	var all [counters]counter
 	for i := range all {
@@ -41,17 +42,17 @@ func (p *application) count() {
 	}
 }
 
-// incrementInBatch returns no sum if that is not known.
+// incrementInBatch increments the key by a batch. sum is nil if the new value is not known.
 func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
 	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "increment", Key: []byte(key), By: 1, IdempotencyKey: idempotencyKey}}, client.OnlyThisCall())
 	p.check(err)
 	if results[0].Outcome != wire.Applied {
 		return nil, results[0].Outcome
 	}
-	return append([]byte{}, results[0].Value...), wire.Applied // an empty sum is known, and wrong
+	return append([]byte{}, results[0].Value...), wire.Applied // never nil, so that an empty sum is reported as wrong
 }
 
-// incrementAlone returns no sum if that is not known.
+// incrementAlone increments the key by a single call. sum is nil if the new value is not known.
 func (p *application) incrementAlone(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
 	n, _, err := p.client.Increment(context.Background(), key, 1, underIdempotencyKey(idempotencyKey)...)
 	p.check(err)
@@ -61,22 +62,23 @@ func (p *application) incrementAlone(key, idempotencyKey string) (sum []byte, ou
 	return strconv.AppendInt(nil, n, 10), wire.Applied
 }
 
-// counter is a number that one program increments by 1. Each increment counts once. One of unknown
-// outcome may count once, also much later.
+// counter tracks a number that one client increments by 1. An acknowledged increment must count
+// exactly once. An increment with an unknown outcome may count once, possibly much later.
 type counter struct {
 	key     string
 	last    int
-	unknown int // increments since last that may have counted
+	unknown int // increments with an unknown result that last does not include
 }
 
-// missed notes an increment whose number is not known.
+// missed records an increment that did not return the new value.
 func (c *counter) missed(outcome wire.Outcome) {
 	if outcome != wire.NotApplied {
 		c.unknown++
 	}
 }
 
-// shows notes the number after an increment. It returns an error if it can't be right.
+// shows records the value that an increment returned. It returns an error if that value is
+// impossible.
 func (c *counter) shows(value []byte) error {
 	n, err := strconv.Atoi(string(value))
 	if err != nil || n <= c.last || n > c.last+1+c.unknown {

@@ -12,16 +12,17 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// heldLease is a lease with keys in several slots, which nobody else writes. They stay for the time
-// to live after each renewal, and go at one moment when the owner ends the lease.
+// heldLease is a lease with keys in several slots, which no other client writes. The keys must
+// exist for the time to live after each renewal, and must disappear atomically when the holder ends
+// the lease.
 type heldLease struct {
 	*application
 	lease *lease.Lease
 	ttl   time.Duration
 	keys  []string
-	until time.Time // before which no key may expire
+	until time.Time // no key may expire before this time
 
-	hasLostKeys bool // KeepAlive has reported some
+	hasLostKeys bool // KeepAlive has reported lost keys
 }
 
 // holdLeases takes one lease after the other. It ends most of them, and lets the others expire.
@@ -63,7 +64,7 @@ func (l *heldLease) grant(n int) bool {
 	return err == nil
 }
 
-// keepAlive reports whether the lease goes on with all its keys.
+// keepAlive renews the lease. It returns false if the lease has ended or has lost keys.
 func (l *heldLease) keepAlive() bool {
 	began := time.Now()
 	err := l.lease.KeepAlive(context.Background())
@@ -80,7 +81,8 @@ func (l *heldLease) keepAlive() bool {
 	return !errors.Is(err, lease.ErrEnded)
 }
 
-// end ends the lease, and reads its keys meanwhile and afterwards.
+// end ends the lease. It reads the keys during and after the call, to check that they disappear
+// atomically.
 func (l *heldLease) end() {
 	var reading sync.WaitGroup
 	reading.Go(func() {
@@ -98,7 +100,8 @@ func (l *heldLease) end() {
 	}
 }
 
-// checkExpires checks that a key would not outlive a lease whose owner dies.
+// checkExpires checks that a random key of the lease has a time to live, so that it would not
+// outlive a holder that dies.
 func (l *heldLease) checkExpires() {
 	item := get(l.client, oneOf(l.random, l.keys...))
 	if item.isAnswer() && item.found() != nil && (item.ExpiresIn == 0 || item.ExpiresIn > l.ttl+ttlSlack) {
@@ -106,7 +109,8 @@ func (l *heldLease) checkExpires() {
 	}
 }
 
-// loseKey writes a key as somebody else. The lease must neither renew nor delete it afterwards.
+// loseKey overwrites a key without the lease, as another client would. Afterwards the lease must
+// neither renew nor delete that key.
 func (l *heldLease) loseKey() {
 	ctx, key := context.Background(), oneOf(l.random, l.keys...)
 	written, err := l.client.Put(ctx, key, []byte("x"))
@@ -122,7 +126,7 @@ func (l *heldLease) loseKey() {
 	}
 }
 
-// present returns how many of the keys there are at one moment.
+// present returns how many of the lease's keys exist, as read by one transaction.
 func (l *heldLease) present() (n int, isKnown bool) {
 	var reads wire.TransactionRequest
 	for _, key := range l.keys {
@@ -152,7 +156,8 @@ func (l *heldLease) checkError(err error) {
 	}
 }
 
-// checkInTime reports what was just seen, unless keys may have expired by now.
+// checkInTime reports the given error as a broken promise, unless the keys may legitimately have
+// expired by now.
 func (l *heldLease) checkInTime(seen error) {
 	if left := time.Until(l.until); left > 0 {
 		l.Broken(LeaseKeys.errorf("the lease of %q lives for %s more at least, but: %v", l.keys, left, seen))

@@ -15,16 +15,16 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// fencing is shared by programs that take the same lock in turns. A later holder must have a higher
-// token, and a holder that has lost the lock must not write with its Condition.
+// fencing is shared by clients that take the same lock in turns. A later holder must have a higher
+// token, and a holder that has lost the lock must not be able to write with the lock's Condition.
 type fencing struct {
 	mu      sync.Mutex
-	highest uint64 // token of all who have got the lock so far
+	highest uint64 // highest token of any holder so far
 	tokens  map[uint64]bool
 	writes  map[uint64]uint64 // tokens by revision of fencedKey
 }
 
-// fencedKey has the token of its last writer. It is in another slot than the lock.
+// fencedKey holds the token of its last writer. It is in a different slot than the lock.
 const fencedKey = applicationPrefix + "fenced-r"
 
 func (f *fencing) run(p *application) {
@@ -44,11 +44,11 @@ func (f *fencing) run(p *application) {
 		for p.next() && p.random.IntN(4) > 0 {
 			f.write(p, l)
 		}
-		if f.begin() > l.Token() { // it has expired, and another one has taken it
+		if f.begin() > l.Token() { // the lock has expired, and another client has taken it
 			p.succeeded(LockTakenOver)
 		}
 		p.check(l.Release(context.Background()))
-		if p.next() { // another one may have it now
+		if p.next() { // write after the release, when another client may hold the lock
 			f.write(p, l)
 		}
 	}
@@ -61,7 +61,8 @@ func (f *fencing) begin() uint64 {
 	return f.highest
 }
 
-// got notes the token of a new holder, which began to wait when before was the highest one.
+// got records the token of a new holder, and returns an error if the token is not new or not high
+// enough. before is the highest token at the time when the holder began to wait.
 func (f *fencing) got(token, before uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,7 +74,8 @@ func (f *fencing) got(token, before uint64) error {
 	return nil
 }
 
-// write stores the token of the lock on the condition that this program still has it.
+// write stores the lock's token in fencedKey, on the condition that this client still holds the
+// lock.
 func (f *fencing) write(p *application, l *lock.Lock) {
 	reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{
 		Compare: []wire.Comparison{l.Condition()},
@@ -88,7 +90,7 @@ func (f *fencing) write(p *application, l *lock.Lock) {
 	f.writes[reply.Results[0].Revision] = l.Token()
 }
 
-// check reports a write that came after one of a later holder.
+// check reports any write to fencedKey that took effect after a write by a later holder.
 func (f *fencing) check(broken func(error)) {
 	latest := uint64(0)
 	for _, revision := range slices.Sorted(maps.Keys(f.writes)) {
@@ -100,10 +102,11 @@ func (f *fencing) check(broken func(error)) {
 	}
 }
 
-// waitInQueue stores the ticket of a waiter that never takes its turn, and then asks for the free
-// lock. It must not get it before this ticket has expired.
+// waitInQueue stores a ticket for a fake waiter that never takes its turn, and then tries to
+// acquire the free lock. It must not get the lock before that ticket has expired.
 func (p *application) waitInQueue() {
-	// The ticket lives less than the 2 s after which a waiter ignores a queue that it cannot read.
+	// The ticket's time to live is shorter than 2 s, the time after which a waiter ignores a queue
+	// that it cannot read.
 	const name, ttl = "lock-u", 1500 * time.Millisecond
 	for p.next() {
 		ticket, start := fmt.Sprintf("%s%s/queue/%012d-%c", applicationPrefix, name, 2+p.random.IntN(100), 'a'+p.random.IntN(26)), time.Now()
@@ -128,8 +131,8 @@ func (p *application) waitInQueue() {
 
 const electionName = "leader-t"
 
-// campaign leads for some time, again and again. f is shared by all candidates: a later leader must
-// have a higher token.
+// campaign repeatedly wins the election, leads for some time, and resigns. All candidates share f,
+// which checks that a later leader has a higher token.
 func (f *fencing) campaign(p *application) {
 	for n := 0; p.next(); n++ {
 		value, before := fmt.Sprintf("%d-%d", p.number, n), f.begin()
@@ -149,8 +152,8 @@ func (f *fencing) campaign(p *application) {
 	}
 }
 
-// observeLeader observes the election for some time while this program leads with a value. Its
-// renewals must not look like new leaders.
+// observeLeader observes the election for some time while this client leads with the value own.
+// Renewals of the leadership must not appear to the observer as new leaders.
 func (p *application) observeLeader(own string) {
 	leading, cancel := context.WithTimeout(p.ctx, time.Duration(p.random.IntN(3000))*time.Millisecond)
 	defer cancel()

@@ -12,27 +12,29 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Deadlines that no wrong clock of a node reaches.
+// pastDeadline and distantDeadline are so far from the current time that even a node with a wrong
+// clock sees them as past and future.
 func pastDeadline() time.Time    { return time.UnixMilli(1) }
 func distantDeadline() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// expiry says when a key expires. With the zero value it does not.
+// expiry says when a key expires. The zero value means never.
 type expiry struct {
 	ttl      time.Duration
-	since    time.Time // when the write that gave the ttl was called
+	since    time.Time // when the write that set the ttl was called
 	deadline time.Time
 }
 
 // version is one state of a key.
 type version struct {
-	kind     string // of the event that leads to it
+	kind     string // kind of the watch event that leads to this version
 	value    []byte
 	revision uint64 // 0: not known
 	expiry
-	earliest time.Time // before which nobody can see it
-	certain  time.Time // after which no linearizable read shows an earlier one; zero: not yet
-	// hasEvent: its event exists since certain. That of a deadline, or of a transaction whose reply
-	// lacks the revision, may come later.
+	earliest time.Time // nobody can see this version before this time
+	certain  time.Time // after this time, no linearizable read may show an older version; zero if not known yet
+	// hasEvent says that the version's watch event is known to exist from the time certain on. The
+	// event may come later for a passed deadline, or for a transaction whose reply lacks the
+	// revision.
 	hasEvent bool
 }
 
@@ -59,7 +61,8 @@ func describe(item *client.Item) string {
 	return text + ")"
 }
 
-// hasContent compares value and revision. item is nil for an absent key.
+// hasContent reports whether item has the value and the revision of this version. item is nil for
+// an absent key.
 func (v version) hasContent(item *client.Item) bool {
 	if item == nil || !v.isPresent() {
 		return item == nil && !v.isPresent()
@@ -67,15 +70,17 @@ func (v version) hasContent(item *client.Item) bool {
 	return bytes.Equal(item.Value, v.value) && item.Revision > 0 && (v.revision == 0 || v.revision == item.Revision)
 }
 
-// ownedKey is the exact model of a key that only one program writes. It follows docs/http-api.md,
-// and shares no code with the store.
+// ownedKey is the exact model of a key that has a sole writer. It follows docs/http-api.md, and
+// shares no code with the store.
 type ownedKey struct {
 	name       string
 	clockError float64 // see Applications
-	// versions begins with the absent key. An expiry that nobody has seen yet follows current.
+	// versions lists the states of the key, beginning with "absent". If the key will expire and
+	// nobody has seen that yet, the expired version follows versions[current].
 	versions []version
 	current  int
-	// isUnknown: a write may or may not have changed the key. Nothing is checked any more.
+	// isUnknown is set once a write may or may not have changed the key. From then on the key is no
+	// longer checked.
 	isUnknown bool
 }
 
@@ -87,12 +92,14 @@ func (k *ownedKey) clone() ownedKey {
 	return c
 }
 
-// mayExpireBy reports whether the key may be gone at a time, although nobody has seen that.
+// mayExpireBy reports whether the key may have expired by time t, although nobody has seen the
+// expiry yet.
 func (k *ownedKey) mayExpireBy(t time.Time) bool {
 	return k.current+1 < len(k.versions) && !t.Before(k.versions[k.current+1].earliest)
 }
 
-// certainAt returns the oldest version that a linearizable read may show which begins at t.
+// certainAt returns the index of the oldest version that a linearizable read may show if the read
+// begins at t.
 func (k *ownedKey) certainAt(t time.Time) int {
 	i := k.current
 	for i > 0 && !k.versions[i].certain.Before(t) {
@@ -101,7 +108,8 @@ func (k *ownedKey) certainAt(t time.Time) int {
 	return i
 }
 
-// matching returns the versions from an index on that can be visible by now, and match.
+// matching returns the indexes of the versions that match and can already be visible, beginning at
+// index from.
 func (k *ownedKey) matching(from int, matches func(version) bool) (found []int) {
 	for i := from; i < len(k.versions); i++ {
 		if v := k.versions[i]; !time.Now().Before(v.earliest) && matches(v) {
@@ -111,7 +119,8 @@ func (k *ownedKey) matching(from int, matches func(version) bool) (found []int) 
 	return found
 }
 
-// saw notes that somebody has seen one of these versions. That may be the expiry.
+// saw records that a client has seen one of the given versions. If that can only be the pending
+// expiry, the expiry becomes the current version.
 func (k *ownedKey) saw(versions []int) {
 	if len(versions) > 0 && versions[0] > k.current {
 		k.current = versions[0]
@@ -119,7 +128,7 @@ func (k *ownedKey) saw(versions []int) {
 	}
 }
 
-// ttlSlack covers that a replica only estimates the time that a key has left.
+// ttlSlack is the tolerance for a key's remaining time to live, which a replica can only estimate.
 const ttlSlack = time.Second
 
 // hasExpiry compares the expiry of an item, which may be nil, with that of a version.
@@ -136,8 +145,8 @@ func (k *ownedKey) hasExpiry(v version, item *client.Item) bool {
 	return item.ExpiresIn > max(0, v.ttl-passed-ttlSlack) && item.ExpiresIn <= v.ttl+ttlSlack
 }
 
-// shows checks the result of a read, which is nil for an absent key. The read may show the versions
-// from an index on. hasExpiry says whether reads of this kind tell the expiry.
+// shows checks the result of a read; item is nil for an absent key. The read may show any version
+// from index from on. hasExpiry says whether this kind of read returns the key's expiry.
 func (k *ownedKey) shows(promise Promise, item *client.Item, from int, hasExpiry bool) error {
 	if k.isUnknown {
 		return nil
@@ -156,7 +165,8 @@ func (k *ownedKey) shows(promise Promise, item *client.Item, from int, hasExpiry
 	return promise.errorf("%.60q was read as %s; since %s ago it is %s", k.name, describe(item), time.Since(k.now().earliest), k.now())
 }
 
-// expect returns the version that a write makes which was called at a time, or why it is refused.
+// expect predicts the result of the write o, which was called at the given time. It returns the new
+// version, or the error code with which the write must be refused.
 func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version, refusal wire.Code) {
 	old := k.now()
 	if o.IfAbsent && old.isPresent() || o.IfPresent && !old.isPresent() || o.IfRevision != nil && (!old.isPresent() || old.revision != *o.IfRevision) {
@@ -180,7 +190,8 @@ func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version
 	return next, refusal
 }
 
-// number returns 0 for an absent key, and nil if the value is no number.
+// number returns the value as an integer. It returns 0 for an absent key, and nil if the value is
+// not a 64-bit integer.
 func (v version) number() *big.Int {
 	if !v.isPresent() {
 		return new(big.Int)
@@ -227,7 +238,8 @@ func (k *ownedKey) add(v version) {
 	}
 }
 
-// apply checks the result of an operation that was called at a time, and changes the model.
+// apply checks the result r of the operation o, which was called at the given time, and updates the
+// model.
 func (k *ownedKey) apply(promise Promise, o wire.BatchOperation, r result, called time.Time) error {
 	switch {
 	case k.isUnknown, !r.isAnswer() && (o.Op == "get" || r.outcome == wire.NotApplied):
@@ -249,7 +261,8 @@ func (k *ownedKey) apply(promise Promise, o wire.BatchOperation, r result, calle
 	return nil
 }
 
-// contradiction compares the result of a write with those of expect. It returns "" if they agree.
+// contradiction compares the result of a write with what expect predicted. It describes the
+// difference, or returns "" if they agree.
 func (k *ownedKey) contradiction(o wire.BatchOperation, r result, next version, refusal wire.Code) string {
 	old := k.now()
 	switch {

@@ -12,21 +12,24 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// owner is a program that alone writes the keys with a prefix. So it knows the state of each key,
-// and can check every field of every reply. It takes random steps, with all calls and options.
+// owner is a client that is the sole writer of all keys with a prefix. It therefore knows the state
+// of each key, and can check every field of every reply. It takes random steps that cover all calls
+// and options of the API.
 type owner struct {
 	*application
 	style  ownerStyle
 	prefix string
-	// own has the modes of the style. application.client begins at another node.
+	// own is the Go client that is configured by style. application.client begins at a different
+	// node.
 	own *client.Client
 
-	// busy is full during a step, or while a watcher checks an event. It protects all that follows.
-	// It is no mutex, because it is held while time passes, which testing/synctest does not allow.
+	// busy is a lock that protects the following fields. It is held during a step, and while a
+	// watcher checks an event. It is a channel because it is held while time passes, and
+	// testing/synctest does not advance time while a goroutine waits for a mutex.
 	busy    chan struct{}
 	keys    map[string]*ownedKey
-	active  []*ownedKey // those that steps write
-	deleted []string    // prefixes, which a late copy of the request may delete again
+	active  []*ownedKey // the keys that steps currently write
+	deleted []string    // deleted prefixes; a delayed copy of the request may delete them again
 	repeats []repeat
 	paused  []*ownerWatcher
 	stream  string // idempotency key of the writes with sequence numbers
@@ -36,7 +39,7 @@ type owner struct {
 	raceTime  time.Duration // about how long a transaction holds its keys
 }
 
-// step is one thing that an owner does and checks.
+// step is one action that a sole writer performs and checks.
 type step = func(*owner)
 
 func allSteps() []step {
@@ -46,11 +49,12 @@ func allSteps() []step {
 	}
 }
 
-// owners returns two owners with so many watchers each. They mostly take the given steps.
+// owners returns a function that creates two sole writers, each with the given number of watchers.
+// They mostly take the steps in focus.
 func owners(watchers int, focus ...step) func(*sharedState) []program {
 	run := func(p *application) {
 		o := &owner{application: p, style: drawStyle(p.random), prefix: fmt.Sprintf("%sown%d/", applicationPrefix, p.number), busy: make(chan struct{}, 1), keys: map[string]*ownedKey{}}
-		p.Pause, p.Tick = p.Pause/3, 0 // its steps are cheap, and compete with nobody
+		p.Pause, p.Tick = p.Pause/3, 0 // a sole writer's steps are cheap, and do not compete with other clients
 		o.own = p.newClient(p.number+1, o.style.configure)
 		defer o.own.Close()
 		steps := append(slices.Repeat(focus, 8/len(focus)), (*owner).writeOne, (*owner).readBounded, (*owner).readOne)
@@ -67,7 +71,7 @@ func owners(watchers int, focus ...step) func(*sharedState) []program {
 
 func (o *owner) run(steps []step, watcherCount int) {
 	o.replaceKeys()
-	o.readOne() // concurrent first calls would wait for the slot table at a mutex: see busy
+	o.readOne() // load the slot table now, because concurrent first calls would wait for it at a mutex (see busy)
 	var watchers []*ownerWatcher
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -84,7 +88,8 @@ func (o *owner) run(steps []step, watcherCount int) {
 		})
 	}
 	o.exclusively(o.repeatSome)
-	// Nothing is written any more, so only the leader's own entries can make keys expire.
+	// The sole writer has stopped writing, so its keys now expire only if the leader proposes
+	// entries on its own.
 	o.eventually(func() (err error) {
 		o.exclusively(func() { err = o.unfinished(watchers) })
 		return err
@@ -97,7 +102,8 @@ func (o *owner) exclusively(do func()) {
 	do()
 }
 
-// unfinished reads all keys, and returns what is due and has not happened.
+// unfinished reads all keys. It returns an error if a key with a short time to live has not expired
+// yet, or if a watcher is behind.
 func (o *owner) unfinished(watchers []*ownerWatcher) error {
 	if err := o.checkListing(client.ListOptions{Prefix: o.prefix, Consistency: wire.Linearizable}); err != nil {
 		return ListingExact.errorf("no listing succeeds: %v", err)
@@ -125,8 +131,9 @@ func (o *owner) keysWith(prefix string) (keys []*ownedKey) {
 	return keys
 }
 
-// replaceKeys takes new keys for those that a late request may still change. Sometimes it also
-// leaves a key alone for good: a wrong state shows only if no later write repairs it.
+// replaceKeys replaces the active keys that a delayed request may still change by new keys.
+// Sometimes it also retires a key for no other reason, because a wrong state is only noticed if no
+// later write overwrites it.
 func (o *owner) replaceKeys() {
 	isDeleted := func(name string) bool {
 		return slices.ContainsFunc(o.deleted, func(prefix string) bool { return strings.HasPrefix(name, prefix) })

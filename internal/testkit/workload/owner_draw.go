@@ -16,13 +16,14 @@ import (
 
 func oneOf[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
 
-// ownerStyle is what an owner selects once, so that owners differ.
+// ownerStyle holds the random settings that a sole writer chooses once, so that sole writers differ
+// from each other.
 type ownerStyle struct {
-	keys       int    // that it writes at a time
-	lastBytes  []byte // of its keys, which select their slots
-	valueBytes int    // of its largest values
-	expiresIn  int    // one write in so many gives an expiry
-	onceIn     int    // one write in so many has an idempotency key
+	keys       int    // number of keys that are active at a time
+	lastBytes  []byte // possible last bytes of the keys, which select their slots
+	valueBytes int    // size of the largest values
+	expiresIn  int    // one write in expiresIn sets an expiry
+	onceIn     int    // one write in onceIn has an idempotency key
 
 	direct, noAutoBatch, autoIdempotency, staleByDefault bool
 	attemptTimeout                                       time.Duration
@@ -35,7 +36,8 @@ func drawStyle(random *rand.Rand) ownerStyle {
 		direct: random.IntN(4) == 0, noAutoBatch: random.IntN(8) == 0, autoIdempotency: random.IntN(5) == 0, staleByDefault: random.IntN(4) == 0,
 		attemptTimeout: oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
 	}
-	// Neighbors are in different shards, and a split separates more of them.
+	// Use consecutive last bytes. Neighboring slots are in different shards, and a split separates
+	// more of them.
 	first := oneOf(random, 'a', '*', 253, random.IntN(256))
 	for i := range oneOf(random, 4, 6, 12) {
 		s.lastBytes = append(s.lastBytes, byte(first+i))
@@ -55,33 +57,34 @@ func (o *owner) unique() uint64 {
 	return o.counter
 }
 
-// drawText returns bytes that paths, queries, JSON or event streams must treat with care.
+// drawText returns a random string that may need escaping in paths, queries, JSON or event streams.
 func (o *owner) drawText() string {
 	return oneOf(o.random, "", "", "x", "a b+c", "%2F%", "?a=b&c#", "/../", "//", "\"\\", "\n\r", "\x00", "\xff\xff", "ü€\u2028", "/increment", `"complete"`)
 }
 
-// drawName returns a key. Many are prefixes or neighbors of others.
+// drawName generates a key. Many of these keys extend another key, or differ from one only in the
+// last byte.
 func (o *owner) drawName() string {
 	name := fmt.Sprintf("%s%d/%s", o.prefix, o.unique(), o.drawText())
 	switch draw := o.random.IntN(24); {
 	case draw == 0:
 		name += strings.Repeat("k", wire.MaxKeyBytes-1-len(name))
 	case draw < 3:
-		name += strings.Repeat("k", 64) // a shard remembers so many bytes of removed keys
+		name += strings.Repeat("k", 64) // a shard remembers only this many bytes of a removed key
 	case draw < 14 && len(o.active) > 0:
 		name = o.drawPrefix()
 	}
 	return name + string([]byte{oneOf(o.random, o.style.lastBytes...)})
 }
 
-// drawPrefix returns a key, with or without its last byte.
+// drawPrefix returns a random active key, with or without its last byte.
 func (o *owner) drawPrefix() string {
 	name := oneOf(o.random, o.active...).name
 	return name[:len(name)-o.random.IntN(2)]
 }
 
-// drawKeys returns up to n different keys. Those that are about to expire come last, because the
-// result of a write on them cannot be predicted.
+// drawKeys returns up to n different active keys. Keys that are about to expire come last, because
+// the result of writing them cannot be predicted.
 func (o *owner) drawKeys(n int) []*ownedKey {
 	var lasting, expiring []*ownedKey
 	for _, i := range o.random.Perm(len(o.active)) {
@@ -109,7 +112,7 @@ func (o *owner) drawValue() []byte {
 	return fmt.Append(nil, "v", o.unique(), o.drawText())
 }
 
-// longestShortTTL limits the times to live that end during a run.
+// longestShortTTL is the upper limit for the times to live that are meant to end during a run.
 const longestShortTTL = 2 * time.Second
 
 func (o *owner) drawExpiry() (ttl uint64, deadline time.Time) {
@@ -148,8 +151,8 @@ func (o *owner) drawOperation(k *ownedKey, mayRead bool) wire.BatchOperation {
 	return op
 }
 
-// drawNear returns a number at or next to that of a key plus by, where a wrong comparison shows.
-// It may wrap around.
+// drawNear returns a number that is within 1 of the key's value plus by, because off-by-one errors
+// in comparisons show there. The sum may overflow.
 func (o *owner) drawNear(k *ownedKey, by int64) int64 {
 	if n := k.now().number(); n != nil {
 		by += n.Int64()
@@ -189,7 +192,8 @@ func (o *owner) drawCall(k *ownedKey, mayRead bool) wire.BatchOperation {
 	return op
 }
 
-// drawIdempotencyKey returns "" or a new key. The keys of an owner differ only at their end.
+// drawIdempotencyKey returns "" or a new idempotency key. All idempotency keys of one sole writer
+// have the same prefix.
 func (o *owner) drawIdempotencyKey() string {
 	if o.random.IntN(o.style.onceIn) > 0 {
 		return ""
@@ -197,16 +201,16 @@ func (o *owner) drawIdempotencyKey() string {
 	return fmt.Sprint(o.prefix, oneOf(o.random, "", "", "a,b%", strings.Repeat("i", 200)), o.unique())
 }
 
-// unusedRevision is one that no key has.
+// unusedRevision is a revision that no key has.
 const unusedRevision = wire.MaxBaseRevision
 
-// drawRevision returns the present revision of a key, an earlier one, or a higher one.
+// drawRevision returns the current revision of the key, the previous one, or unusedRevision.
 func (o *owner) drawRevision(k *ownedKey) uint64 {
 	present := k.now().revision
 	return cmp.Or(oneOf(o.random, present, present, present, k.versions[max(0, k.current-1)].revision, 0), unusedRevision)
 }
 
-// drawComparison returns one that holds, or one that does not.
+// drawComparison returns a random comparison on the key that evaluates to holds.
 func (o *owner) drawComparison(k *ownedKey, holds bool) wire.Comparison {
 	for {
 		value := k.now().value
@@ -219,10 +223,11 @@ func (o *owner) drawComparison(k *ownedKey, holds bool) wire.Comparison {
 	}
 }
 
-// drawTransaction returns one whose Then writes one of the keys at least.
+// drawTransaction returns a random transaction on the keys. Its Then list writes at least one of
+// them.
 func (o *owner) drawTransaction(keys []*ownedKey) (t wire.TransactionRequest) {
 	written := o.random.IntN(len(keys))
-	failing := o.random.IntN(3 * len(keys)) // an ignored comparison shows only if it alone fails
+	failing := o.random.IntN(3 * len(keys)) // at most one is meant to fail, because an ignored comparison is only noticed if all others hold
 	for i, k := range keys {
 		if i == failing || o.random.IntN(2) == 0 {
 			t.Compare = append(t.Compare, o.drawComparison(k, i != failing && o.random.IntN(20) > 0))

@@ -13,13 +13,14 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// The steps of this file use what the Go client does not offer, or hides.
+// The steps in this file send raw HTTP requests, to test behavior that the Go client does not offer
+// or that it hides.
 
 func pathOf(key string) string { return wire.PathKey + url.PathEscape(key) }
 
 func tagOf(revision uint64) string { return fmt.Sprintf(`"%d"`, revision) }
 
-// httpRead is the headers of a read, with the reply that they must get.
+// httpRead holds the request headers of a read, and the reply that the read must get.
 type httpRead struct {
 	header []string
 	status int
@@ -88,8 +89,9 @@ func (o *owner) writeByHTTP() {
 	o.report(k.apply(WriteResult, op, r, called))
 }
 
-// deleteAsPrefix deletes a key that is the prefix of no other. Unlike the Go client it makes only
-// one attempt, so it takes effect at one moment.
+// deleteAsPrefix deletes a key by a prefix delete. The key must not be a prefix of any other key.
+// Unlike the Go client, deleteAsPrefix makes only one attempt, so the delete takes effect at a
+// single moment.
 func (o *owner) deleteAsPrefix(k *ownedKey) judgment {
 	called := time.Now()
 	got := o.request(httpRequest{method: "DELETE", target: "/v1/kv?prefix=" + url.QueryEscape(k.name)})
@@ -105,7 +107,8 @@ func (o *owner) deleteAsPrefix(k *ownedKey) judgment {
 	}
 }
 
-// listByHTTP reads each page at any node. The Go client would hide a key that comes twice.
+// listByHTTP lists the keys, and reads each page from a random node. It uses raw HTTP because the
+// Go client would hide a key that is returned twice.
 func (o *owner) listByHTTP() {
 	limit := 1 + o.random.IntN(8)
 	query := url.Values{"prefix": {o.prefix}, "limit": {strconv.Itoa(limit)}}

@@ -21,7 +21,8 @@ func (o *owner) read(k *ownedKey) {
 	o.execute(ReadResult, oneOf[sender](o.random, sendAsCalls, sendAsCalls, sendAsBatch), wire.BatchOperation{Op: "get", Key: []byte(k.name)})
 }
 
-// oldest returns the oldest version of a key that a read of the owner may show.
+// oldest returns the index of the oldest version of the key that a read with consistency c may
+// show.
 func (o *owner) oldest(k *ownedKey, c wire.Consistency) int {
 	if c == wire.Linearizable {
 		return k.current
@@ -29,7 +30,8 @@ func (o *owner) oldest(k *ownedKey, c wire.Consistency) int {
 	return 0
 }
 
-// readWeakly reads right after a write, which followers have not applied yet.
+// readWeakly writes a key, and at once reads it with stale or bounded consistency, when followers
+// may not have applied the write yet.
 func (o *owner) readWeakly() {
 	k := o.drawKeys(1)[0]
 	o.execute(WriteResult, oneOf[sender](o.random, sendAsCalls, sendAsBatch), o.drawCall(k, false))
@@ -45,8 +47,9 @@ func (o *owner) readStaleOrBounded(k *ownedKey) {
 	}
 }
 
-// readBounded writes, and reads at another node with the largest bound that must show the write. A
-// slow reply suggests that the replica is behind, so further reads join the one that waits.
+// readBounded writes a key, and then reads it at another node with the largest staleness bound that
+// still must show the write. A slow reply suggests that the replica is behind, so more reads are
+// sent while the first one waits.
 func (o *owner) readBounded() {
 	const most, interval = 5, 25 * time.Millisecond
 	k := o.drawKeys(1)[0]
@@ -65,7 +68,8 @@ func (o *owner) readBounded() {
 	}
 }
 
-// list mostly follows a write, so that a replica which is behind shows.
+// list checks a listing with random options. Half of the time it writes first, to expose a replica
+// that is behind.
 func (o *owner) list() {
 	if o.random.IntN(2) == 0 {
 		o.writeOne()
@@ -76,7 +80,8 @@ func (o *owner) list() {
 	}))
 }
 
-// checkListing reports what is wrong with a listing. It returns the error of the request.
+// checkListing lists the keys and reports any difference from the model as a broken promise. It
+// returns an error only if the request fails.
 func (o *owner) checkListing(options client.ListOptions) error {
 	items, err := listItems(o.own, options)
 	if err != nil {
@@ -114,7 +119,8 @@ func (o *owner) compareItems(promise Promise, options client.ListOptions, items 
 	return nil
 }
 
-// backUp takes a backup only sometimes, because it has the keys of all programs.
+// backUp takes a backup and compares it with the model. It does so only in one call of three,
+// because a backup contains the keys of all clients.
 func (o *owner) backUp() {
 	if o.random.IntN(3) > 0 {
 		return
@@ -124,7 +130,8 @@ func (o *owner) backUp() {
 	}
 }
 
-// takeBackup returns the keys with a prefix, in order, if it gets a backup of all shards.
+// takeBackup takes a backup and returns its keys with the prefix, in order. ok reports whether the
+// backup is complete and covers all shards.
 func (p *application) takeBackup(prefix string) (header archive.Header, items []client.Item, ok bool) {
 	err := oneOf(p.random, p.client.Backup, p.client.Backup, p.client.PartialBackup)(context.Background(), func(in io.Reader) error {
 		r, err := archive.NewReader(in)

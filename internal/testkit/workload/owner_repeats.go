@@ -12,14 +12,15 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// repeat sends an answered write again under its idempotency key, and checks the reply. The model
-// does not change, so later reads and watchers also notice a second execution.
+// repeat can resend an answered write with the same idempotency key and check the reply. The model
+// stays unchanged, so later reads and watchers would also notice if the write were executed twice.
 type repeat struct {
 	called time.Time
 	send   func()
 }
 
-// repeatTime is well below the two minutes for which a shard keeps each idempotency key.
+// repeatTime is how long after its call a write may be repeated. It is well below the two minutes
+// for which a shard keeps each idempotency key.
 const repeatTime = time.Minute
 
 func (o *owner) repeatOne() {
@@ -29,7 +30,8 @@ func (o *owner) repeatOne() {
 	}
 }
 
-// repeatSome is for the end of a run, when all its splits, snapshots and restarts lie in between.
+// repeatSome repeats a few writes. It is called at the end of a run, so that splits, snapshots and
+// restarts lie between the writes and their repeats.
 func (o *owner) repeatSome() {
 	for n, end := 0, time.Now().Add(time.Second); n < 10 && time.Now().Before(end); n++ {
 		o.repeatOne()
@@ -62,7 +64,7 @@ func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 	}
 }
 
-// drawVariant returns a write that differs in one respect. Its key is in the same slot.
+// drawVariant returns a write to the same key that differs from op in one respect.
 func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 	switch draw := o.random.IntN(3); {
 	case draw == 2 && (op.Min != nil || op.Max != nil):
@@ -83,7 +85,7 @@ func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 	return op
 }
 
-// lookUp asks what became of a write that was answered.
+// lookUp looks up an answered write by its idempotency key, and checks the result with isRight.
 func (o *owner) lookUp(idempotencyKey string, isRight func(wire.IdempotencyResult) bool) {
 	found, err := o.own.Operation(context.Background(), idempotencyKey)
 	o.check(err)

@@ -19,11 +19,11 @@ type result struct {
 	client.Item
 	outcome wire.Outcome
 	code    wire.Code
-	status  int // only 201 is certain to be told
+	status  int // HTTP status; only 201 (Created) is reliably set
 
-	hasExpiry       bool // Item tells the expiry
+	hasExpiry       bool // Item includes the key's expiry
 	isFirst         bool // the reply says that it is not replayed
-	mayLackRevision bool // as in a transaction
+	mayLackRevision bool // the reply may omit the revision, as that of a transaction may
 }
 
 // isAnswer reports whether the operation was executed, or refused because of the key's state.
@@ -32,7 +32,7 @@ func (r result) isAnswer() bool {
 	return r.outcome == wire.Applied || r.outcome == wire.NotApplied && slices.Contains(refusals, r.code)
 }
 
-// found returns what a get has found, or nil.
+// found returns the item that a get returned, or nil if the get returned an error code.
 func (r result) found() *client.Item {
 	if r.code != "" {
 		return nil
@@ -47,7 +47,7 @@ func (r result) String() string {
 func describeOperation(o wire.BatchOperation) string {
 	const most = 40
 	o.Key, o.Value = o.Key[:min(most, len(o.Key))], o.Value[:min(most, len(o.Value))]
-	text, _ := o.MarshalJSON() // it has only strings and numbers
+	text, _ := o.MarshalJSON() // cannot fail: o has only strings and numbers
 	return string(text)
 }
 
@@ -61,7 +61,7 @@ func resultOfLine(line wire.BatchResult) result {
 
 func resultOfError(err error) result {
 	e, ok := errors.AsType[*client.Error](err)
-	if !ok || e.Outcome == wire.Applied && e.Code == "" { // such as an increment without its sum
+	if !ok || e.Outcome == wire.Applied && e.Code == "" { // for example, an increment that was applied but did not return its sum
 		return result{outcome: wire.Unknown}
 	}
 	r := result{outcome: e.Outcome, code: e.Code, status: e.Status}
@@ -71,7 +71,8 @@ func resultOfError(err error) result {
 	return r
 }
 
-// sender sends operations in one of the ways of the API. The outcomes are those of this call only.
+// sender sends operations in one of the ways that the API offers. The outcomes describe only this
+// call, and not earlier calls with the same idempotency key.
 type sender func(*client.Client, []wire.BatchOperation) []result
 
 func sendAsBatch(c *client.Client, operations []wire.BatchOperation) []result {
@@ -156,7 +157,7 @@ func optionsOf(o wire.BatchOperation) []client.Option {
 		options = append(options, client.IfRevision(*o.IfRevision))
 	}
 	switch {
-	case o.Op == "expiry": // it takes these as arguments
+	case o.Op == "expiry": // SetExpiry and SetDeadline take the expiry as an argument
 	case o.TTL > 0:
 		options = append(options, client.TTL(time.Duration(o.TTL)*time.Millisecond))
 	case !o.ExpiresAt.IsZero():

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// sentTransaction is a transaction of an owner with its reply.
+// sentTransaction is a transaction of a sole writer, together with its reply.
 type sentTransaction struct {
 	*owner
 	request        wire.TransactionRequest
@@ -39,12 +39,13 @@ func (o *owner) transact() {
 		o.repeats = append(o.repeats, repeat{t.called, t.repeat})
 	}
 	read := oneOf(o.random, o.read, o.readStaleOrBounded)
-	for _, k := range keys[max(0, len(keys)-2):] { // they may still be locked
+	for _, k := range keys[max(0, len(keys)-2):] { // read some keys at once, while they may still be locked
 		read(k)
 	}
 }
 
-// send repeats the transaction once if its outcome is unknown and it has an idempotency key.
+// send sends the transaction, and returns the function that checks its reply. It retries once if
+// the outcome is unknown and the transaction has an idempotency key.
 func (t *sentTransaction) send(c *client.Client) judgment {
 	t.called = time.Now()
 	t.reply, t.err = t.attempt(c, t.request)
@@ -63,14 +64,15 @@ func (t *sentTransaction) attempt(c *client.Client, request wire.TransactionRequ
 
 func (t *sentTransaction) key(name []byte) *ownedKey { return t.keys[string(name)] }
 
-// isPredictable reports whether the model knows the state of all its keys.
+// isPredictable reports whether the model knows the state of all keys of the transaction.
 func (t *sentTransaction) isPredictable() bool {
 	isOpen := func(name []byte) bool { return t.key(name).isUnknown || t.key(name).mayExpireBy(time.Now()) }
 	return !slices.ContainsFunc(t.request.Compare, func(c wire.Comparison) bool { return isOpen(c.Key) }) &&
 		!slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(o wire.BatchOperation) bool { return isOpen(o.Key) })
 }
 
-// expect returns which operations the comparisons select, and the reasons to refuse them all.
+// expect predicts whether the comparisons hold and which operations they select. refusals lists the
+// error codes with which the whole transaction must be refused because an increment fails.
 func (t *sentTransaction) expect() (holds bool, operations []wire.BatchOperation, refusals []wire.Code) {
 	holds, operations = true, t.request.Then
 	if slices.ContainsFunc(t.request.Compare, func(c wire.Comparison) bool { return !t.key(c.Key).holds(c) }) {
@@ -128,8 +130,8 @@ func (t *sentTransaction) apply(operations []wire.BatchOperation) error {
 	return nil
 }
 
-// race sends a transaction, and at another node a second request for its keys, which may find them
-// locked. One of the two orders must explain both replies.
+// race sends a transaction and, at another node, a concurrent request for the same keys, which may
+// find them locked. One of the two serial orders must explain both replies.
 func (o *owner) race() {
 	keys := o.drawKeys(2 + o.random.IntN(2))
 	t, rival := o.newTransaction(keys), o.drawRival(keys)
@@ -152,12 +154,13 @@ func (o *owner) race() {
 	o.execute(TransactionIsolation, sendAsBatch, reads...)
 }
 
-// drawRival returns a request that takes effect at one moment, and only on these keys.
+// drawRival returns a function that sends a random request. The request takes effect atomically,
+// and affects only the given keys.
 func (o *owner) drawRival(keys []*ownedKey) func() judgment {
 	k, called := oneOf(o.random, keys...), time.Now()
 	switch draw := o.random.IntN(8); {
 	case draw < 3:
-		reversed := slices.Clone(keys[o.random.IntN(2):]) // for another primary key
+		reversed := slices.Clone(keys[o.random.IntN(2):]) // reversed, so that the rival has a different primary key
 		slices.Reverse(reversed)
 		t := o.newTransaction(reversed)
 		return func() judgment { return t.send(o.client) }
@@ -172,8 +175,9 @@ func (o *owner) drawRival(keys []*ownedKey) func() judgment {
 	}
 }
 
-// judgeInAnyOrder leaves the keys as they are after the order that explains both replies. If both
-// orders do, the keys in which they differ become unknown.
+// judgeInAnyOrder checks two concurrent requests in both orders, and updates the model by the order
+// that explains both replies. If both orders do, the keys whose state depends on the order become
+// unknown.
 func judgeInAnyOrder(keys []*ownedKey, a, b judgment) error {
 	try := func(first, second judgment) (after []ownedKey, err error) {
 		for _, k := range keys {

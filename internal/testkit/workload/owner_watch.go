@@ -14,29 +14,30 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// ownerWatcher watches keys of an owner, and must get exactly their versions. From time to time it
-// leaves its connection. Then it goes on at another node, returns to an old position, or begins
-// anew with other options.
+// ownerWatcher watches keys of a sole writer, and must receive exactly the versions in the model.
+// From time to time it closes its connection. It then resumes at a random node, returns to an older
+// position, or starts over with different options.
 type ownerWatcher struct {
 	owner    *owner
 	random   *rand.Rand
 	ctx      context.Context
 	stop     context.CancelFunc
-	leavesIn int // after one of so many events
+	leavesIn int // the watcher disconnects after one event in leavesIn, on average
 
 	// owner.busy protects these.
 	options        client.WatchOptions
 	began, resumed time.Time
-	state          map[string]*client.Item // the keys before the first EventReady
-	early          []client.Event          // the changes before it
+	state          map[string]*client.Item // the initial state, received before the first EventReady
+	early          []client.Event          // the changes received before the first EventReady
 	position, old  watchPosition
 }
 
 // watchPosition is how far a watcher has come. Before the first EventReady it is zero.
 type watchPosition struct {
 	id string
-	// seen has, by key, the versions of which one is the last that the watcher knows. A key that is
-	// missing was named later, so it is at its first version.
+	// seen holds, for each key, the indexes of the versions that could be the last one that the
+	// watcher has seen. A key that is missing from the map was added to the model later, so the
+	// watcher is at its first version.
 	seen map[string][]int
 }
 
@@ -73,7 +74,7 @@ func (w *ownerWatcher) run() {
 			}
 		})
 		if !w.owner.sleep(oneOf(w.random, time.Millisecond, time.Millisecond, 100*time.Millisecond, 400*time.Millisecond, 2*time.Second)) {
-			time.Sleep(20 * time.Millisecond) // the owner waits for this watcher now
+			time.Sleep(20 * time.Millisecond) // the run is over and the sole writer waits for this watcher, so pause only briefly
 		}
 	}
 }
@@ -83,7 +84,7 @@ func (w *ownerWatcher) begin() {
 	w.options = client.WatchOptions{FromNow: w.random.IntN(4) == 0, Previous: w.random.IntN(2) == 0}
 	switch name := oneOf(w.random, o.active...).name; w.random.IntN(12) {
 	case 0, 1:
-		w.options.Key = name[:len(name)-w.random.IntN(3)/2] // it may be only the prefix of a key
+		w.options.Key = name[:len(name)-w.random.IntN(3)/2] // sometimes watch a name that is only a prefix of a key
 	case 2:
 		w.options.Prefix = name[:len(name)-w.random.IntN(2)]
 	case 3:
@@ -94,7 +95,8 @@ func (w *ownerWatcher) begin() {
 	w.began, w.state, w.early, w.old = time.Now(), map[string]*client.Item{}, nil, watchPosition{}
 }
 
-// follow returns when the watch fails, or nil when the watcher leaves it.
+// follow watches on one connection. It returns the error if the watch fails, and nil if the watcher
+// disconnects on purpose.
 func (w *ownerWatcher) follow() error {
 	o, options := w.owner, w.options
 	c := o.newClient(w.random.IntN(len(o.Endpoints)), func(c *client.Config) { c.AttemptTimeout = longWatchTimeout })
@@ -102,7 +104,7 @@ func (w *ownerWatcher) follow() error {
 	options.After, w.resumed = w.position.id, time.Now()
 	ctx, leave := context.WithCancel(w.ctx)
 	defer leave()
-	if w.isNarrow() { // its keys may never change again
+	if w.isNarrow() { // the few watched keys may never change again, so disconnect after a while
 		defer time.AfterFunc(1500*time.Millisecond, func() {
 			if o.ctx.Err() == nil {
 				leave()
@@ -160,13 +162,14 @@ func (w *ownerWatcher) see(e client.Event) error {
 	return nil
 }
 
-// seeReady finds the versions at which the watch begins.
+// seeReady handles the first EventReady. It checks the initial state, and determines for each key
+// the versions at which the watch may have begun.
 func (w *ownerWatcher) seeReady(id string) error {
 	w.position = watchPosition{id, map[string][]int{}}
 	for _, k := range w.knownKeys() {
 		item, from := w.state[k.name], k.certainAt(w.began)
 		for w.options.FromNow && from > 0 && !k.versions[from].hasEvent {
-			from-- // such a watch waits for no lock, so this event may still come
+			from-- // a FromNow watch does not wait for locks, so this version's event may still come
 		}
 		found := k.matching(from, func(v version) bool { return w.options.FromNow || v.hasContent(item) && k.hasExpiry(v, item) })
 		if len(found) == 0 {
@@ -222,7 +225,8 @@ func (w *ownerWatcher) describes(e client.Event, k *ownedKey, index int) bool {
 	return e.Kind == v.kind && bytes.Equal(e.Item.Value, v.value) && k.hasExpiry(v, &e.Item) && previous.hasContent(e.Previous)
 }
 
-// checkCaughtUp is called when a resumed watch is ready: no earlier change may be missing then.
+// checkCaughtUp checks that the watcher has seen every change from before it resumed. It is called
+// when a resumed watch gets EventReady.
 func (w *ownerWatcher) checkCaughtUp() error {
 	for _, k := range w.knownKeys() {
 		for _, v := range k.versions[slices.Max(w.position.of(k))+1:] {
@@ -234,7 +238,7 @@ func (w *ownerWatcher) checkCaughtUp() error {
 	return nil
 }
 
-// behind returns an error unless the watcher has seen the present version of each key.
+// behind returns an error unless the watcher has seen the current version of each key.
 func (w *ownerWatcher) behind() error {
 	if w.position.id == "" {
 		return WatchProgress.errorf("a watch does not get ready")
@@ -247,8 +251,9 @@ func (w *ownerWatcher) behind() error {
 	return nil
 }
 
-// pauseWatch resumes an earlier watch, or begins and leaves one, and then changes one of its keys.
-// The watch has few keys: among many changes, one that causes a gap hides one that is overlooked.
+// pauseWatch either resumes a paused watch, or starts a watch, pauses it, and changes one of its
+// keys. The watch covers only a few keys, because with many changes one of them would probably
+// cause a gap, and the gap would hide another change that the server has overlooked.
 func (o *owner) pauseWatch() {
 	if len(o.paused) > o.random.IntN(4) {
 		o.paused[0].catchUp()
@@ -271,8 +276,9 @@ func (o *owner) pauseWatch() {
 	o.active = slices.DeleteFunc(o.active, func(other *ownedKey) bool { return other == k })
 }
 
-// catchUp watches until the watch is ready or fails, as part of a step. A resumed watch takes a new
-// connection after each of its first events, so that their ids are checked.
+// catchUp watches until the watch is ready or fails. It runs inside a step, with busy held. A
+// resumed watch reconnects after each of its first two events, to check that the ids of these
+// events can be resumed from.
 func (w *ownerWatcher) catchUp() {
 	o, options := w.owner, w.options
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

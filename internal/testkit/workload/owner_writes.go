@@ -23,8 +23,8 @@ func (o *owner) writeOne() {
 	o.writeTime = min(time.Since(called), 50*time.Millisecond)
 }
 
-// abandonWrite begins a write to a neighbor of the key, whose caller gives up halfway. That must
-// not affect the requests that share queues and streams with it.
+// abandonWrite starts a write to another key in the same slot as k, and cancels it halfway. The
+// cancellation must not affect other requests that share queues and streams with that write.
 func (o *owner) abandonWrite(k *ownedKey) (wait func()) {
 	ctx, giveUp := context.WithCancel(context.Background())
 	time.AfterFunc(time.Duration((0.2+0.6*o.random.Float64())*float64(o.writeTime)), giveUp)
@@ -33,11 +33,12 @@ func (o *owner) abandonWrite(k *ownedKey) (wait func()) {
 		_, err := o.own.Put(ctx, applicationPrefix+"abandoned-"+k.name[len(k.name)-1:], nil)
 		o.check(err)
 	})
-	time.Sleep(o.writeTime / 20) // so that it is first
+	time.Sleep(o.writeTime / 20) // let the abandoned write start before the caller's write
 	return sending.Wait
 }
 
-// callTogether makes so many calls at once that some share an auto-batch.
+// callTogether makes many concurrent calls, so that the Go client combines some of them into an
+// auto-batch.
 func (o *owner) callTogether() {
 	var operations []wire.BatchOperation
 	reads := o.random.IntN(3) == 0
@@ -105,8 +106,9 @@ func (o *owner) execute(promise Promise, send sender, operations ...wire.BatchOp
 	return isComplete
 }
 
-// resolve repeats the writes of unknown outcome that have idempotency keys, and enters the answers.
-// If a key occurs twice, that could change their order.
+// resolve retries the writes that have an unknown outcome and an idempotency key, and stores the
+// answers in results. It skips keys that occur more than once, because a retry could change the
+// order of their operations.
 func (o *owner) resolve(send sender, operations []wire.BatchOperation, results []result) {
 	count := map[string]int{}
 	for _, op := range operations {
@@ -138,7 +140,7 @@ func (o *owner) deletePrefix() {
 			most++
 		}
 	}
-	if count > most { // it is lower if a reply was lost
+	if count > most { // the count may be too low if a reply was lost
 		o.Broken(PrefixDelete.errorf("a delete of the prefix %.60q counted %d of %d keys", prefix, count, most))
 	}
 	o.check(o.checkListing(client.ListOptions{Prefix: o.prefix, Consistency: wire.Linearizable}))

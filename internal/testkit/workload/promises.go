@@ -2,10 +2,10 @@ package workload
 
 import "fmt"
 
-// Promise names something that kvorum guarantees and that clients check by themselves.
+// Promise names a guarantee of kvorum that the clients of a workload check themselves.
 type Promise string
 
-// Promises describes each of these.
+// The function Promises describes each of these promises.
 const (
 	ValidRequest          Promise = "valid-request"
 	FeatureProgress       Promise = "feature-progress"

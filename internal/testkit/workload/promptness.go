@@ -9,10 +9,11 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Faults can delay anything, so the programs of this file try until they are in time once. They
-// find what is always late, such as an event that comes only with the next heartbeat.
+// The clients in this file check that things happen promptly. Faults can delay anything, so each
+// client retries until one attempt is in time. This finds bugs that make something late every time,
+// such as an event that is only sent with the next heartbeat.
 
-// onceInTime repeats an attempt at one node after the other, with a new name, until it returns nil.
+// onceInTime repeats attempt until it returns nil, each time at a random node and with a new name.
 func (p *application) onceInTime(attempt func(c *client.Client, name string) error) {
 	p.sleep(time.Duration(p.random.IntN(6000)) * time.Millisecond)
 	p.eventually(func() error {
@@ -22,7 +23,8 @@ func (p *application) onceInTime(attempt func(c *client.Client, name string) err
 	})
 }
 
-// expireInTime stores a key with a time to live, and watches it come and go.
+// expireInTime stores a key with a time to live, and checks that a watcher promptly sees both the
+// put and the expiry.
 func (p *application) expireInTime() {
 	const ttl, delay = time.Second, 700 * time.Millisecond
 	p.onceInTime(func(c *client.Client, name string) error {
@@ -44,8 +46,8 @@ func (p *application) expireInTime() {
 	})
 }
 
-// handOverInTime holds a claim for longer than its time to live. After its release the waiter must
-// get it sooner than by expiry.
+// handOverInTime holds a claim for longer than its time to live, and then releases it. The waiter
+// must get the claim sooner than it would if the claim had merely expired.
 func (p *application) handOverInTime() {
 	take := oneOf[claimer](p.random, claimLock, claimLeadership, claimJob)
 	const hold, delay = handoverTTL * 3 / 2, handoverTTL * 6 / 10

@@ -10,8 +10,9 @@ import (
 	"github.com/kvorum/kvorum/client/queue"
 )
 
-// jobs is shared by the workers of one queue. A job stays until it is done, and never comes back
-// afterwards. No two of its workers have the same token.
+// jobs is shared by the workers of one queue. It checks that a job stays in the queue until it is
+// done and never comes back afterwards, and that no two workers get the same job with the same
+// token.
 type jobs struct {
 	mu   sync.Mutex
 	byID map[string]*job
@@ -19,14 +20,15 @@ type jobs struct {
 
 // job is what the workers know of one job.
 type job struct {
-	tokens    map[uint64]bool // of its workers
+	tokens    map[uint64]bool // tokens with which workers have taken the job
 	mayBeDone bool            // a worker has begun to remove it
-	done      time.Time       // when one had removed it; zero: not yet
+	done      time.Time       // when a worker's Done returned; zero if none has
 }
 
 const queueName = "work"
 
-// work adds a job and takes one, in turn. It returns some jobs instead of doing them.
+// work alternately adds a job and takes one. It gives some jobs back to the queue instead of
+// completing them.
 func (j *jobs) work(p *application) {
 	q, err := queue.New(p.client, queueName, queue.Options{Visibility: 2 * time.Second})
 	if err != nil {
@@ -44,7 +46,8 @@ func (j *jobs) work(p *application) {
 	}
 }
 
-// takeOne reports whether it has taken a job and returned it.
+// takeOne takes a job, and either completes it or gives it back. It reports whether it gave the job
+// back.
 func (j *jobs) takeOne(p *application, q *queue.Queue) (isReturned bool) {
 	began := time.Now()
 	waiting, cancel := context.WithTimeout(p.ctx, 3*time.Second)

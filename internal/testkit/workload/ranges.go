@@ -14,15 +14,16 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// rangeLister alone writes the keys with a prefix, and lists them with all options. Keys, bounds
-// and delimiters have few different bytes, so that they often meet.
+// rangeLister is the sole writer of the keys with a prefix, and lists them with all options. Keys,
+// bounds and delimiters are made of only a few different bytes, so that they often coincide.
 type rangeLister struct {
 	*application
 	prefix  string
 	present map[string]client.Item
 }
 
-// listRanges takes a new prefix whenever it does not know its keys.
+// listRanges alternately writes and lists keys. After a failed write it no longer knows which keys
+// exist, so it switches to a new prefix.
 func (p *application) listRanges() {
 	once := p.newClient(p.number, func(c *client.Config) { c.AutoIdempotency = true })
 	defer once.Close()
@@ -65,7 +66,8 @@ func (l *rangeLister) write(c *client.Client) bool {
 	return true
 }
 
-// drawRange also draws bounds outside of the prefix, where the keys of other programs are.
+// drawRange generates a random range. Its bounds may lie outside the prefix, among the keys of
+// other clients.
 func (l *rangeLister) drawRange() client.ListOptions {
 	a, b := l.drawKey(2), l.drawKey(2)
 	return client.ListOptions{
@@ -136,7 +138,8 @@ func (l *rangeLister) list(o client.ListOptions) {
 	}
 }
 
-// listByHTTP reads each page at any node, as one JSON document.
+// listByHTTP reads each page of a listing from a random node, in the format that has one JSON
+// document per page.
 func (l *rangeLister) listByHTTP(o client.ListOptions) {
 	query := url.Values{
 		"prefix": {o.Prefix}, "start": {o.Start}, "end": {o.End}, "delimiter": {o.Delimiter}, "limit": {strconv.Itoa(o.PageSize)},

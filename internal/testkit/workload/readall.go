@@ -12,9 +12,9 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// ReadAll reads every key through every endpoint with linearizable reads. It ends a history after
-// the last fault. It repeats each read until it succeeds or ctx ends, so an error means that the
-// cluster does not serve.
+// ReadAll reads every key through every endpoint with linearizable reads. Call it after the last
+// fault, to end a history. It retries each read until it succeeds or ctx ends, so an error means
+// that the cluster is not serving requests.
 func ReadAll(ctx context.Context, c Config, r Recorder) error {
 	c.fillDefaults()
 	var failures []error

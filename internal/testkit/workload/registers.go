@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/linearizability/transactions"
 )
 
-// registers are keys in different slots that several programs read and write in transactions, with
-// unique values. At the end their history must be strictly serializable.
+// registers are keys in different slots that several clients read and write in transactions, with
+// unique values. At the end, the history of these transactions must be strictly serializable.
 type registers struct {
 	start time.Time
 
@@ -46,7 +46,7 @@ func (r *registers) run(p *application) {
 	}
 }
 
-// nextTransaction draws a transaction of one to three reads and writes.
+// nextTransaction generates a transaction with one to three reads and writes.
 func (p *application) nextTransaction(value string) (request wire.TransactionRequest, t transactions.Transaction) {
 	for _, i := range p.random.Perm(6)[:1+p.random.IntN(3)] {
 		key := registerPrefix + string(rune('a'+i))
@@ -60,9 +60,10 @@ func (p *application) nextTransaction(value string) (request wire.TransactionReq
 	return request, t
 }
 
-// record enters the reply. If the transaction was executed by an earlier attempt, its results are
-// not known. A write has no revision if its shard has not confirmed in time. Then no result is
-// entered, because a history with results of an unknown outcome cannot be checked.
+// record stores the reply in t. It records an unknown outcome without any results if the results
+// are incomplete: either an earlier attempt executed the transaction, or a write has no revision
+// because its shard did not confirm in time. Partial results are dropped because the checker does
+// not accept results in a transaction with an unknown outcome.
 func record(t *transactions.Transaction, reply wire.TransactionReply, err error) {
 	switch {
 	case errors.Is(err, client.ErrUnknownOutcome), err == nil && (reply.Replayed || lacksRevision(t, reply)):
@@ -91,13 +92,13 @@ func lacksRevision(t *transactions.Transaction, reply wire.TransactionReply) boo
 	return false
 }
 
-// check reports what contradicts strict serializability. It returns the number of transactions that
-// were judged, and the reason if their check came to no verdict.
+// check reports violations of strict serializability to broken. It returns the number of
+// transactions that were checked and, if the checker reached no verdict, the reason.
 func (r *registers) check(broken func(error)) (judged int, undecided string) {
 	report := transactions.Check(r.history)
 	if report.Verdict != transactions.Violation {
 		if !slices.ContainsFunc(r.history.Transactions, isApplied) {
-			return 0, "" // a lack of successes, not a limit of the check
+			return 0, "" // no transaction succeeded, which is reported as a missing Success instead
 		}
 		return report.Judged, strings.Join(report.Reasons, "; ")
 	}

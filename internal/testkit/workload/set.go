@@ -16,16 +16,18 @@ const (
 	setPrefix  = applicationPrefix + "set/"
 	setWriters = 6
 	setPause   = 200 * time.Millisecond // mean time between two operations of a writer
-	// A writer keeps at most so many elements, because other clients take backups of all keys.
+	// A writer keeps at most mostElements elements in the set, because other clients take backups
+	// of all keys.
 	mostElements = 50
-	// The programs of the set have numbers from here on, so that their random numbers are not those
-	// of the Applications.
+	// The clients of the set are numbered from firstSetProgram on, so that their random numbers
+	// differ from those of the Applications.
 	firstSetProgram = 100
 )
 
-// Set is a set of keys in all shards. Writers add unique elements and delete some of them, and
-// watchers follow. It is not one of the Applications, because its check needs a cluster that has
-// recovered from all faults. Call StartWatchers, Write, Check and StopWatchers, in this order.
+// Set is a workload on a set of keys in all shards. Writers add unique elements and delete some of
+// them, while watchers follow the changes. Set is not one of the Applications, because its check
+// needs a cluster that has recovered from all faults. Call StartWatchers, Write, Check and
+// StopWatchers, in this order.
 type Set struct {
 	settings       Applications
 	watchEndpoints []string
@@ -36,7 +38,7 @@ type Set struct {
 	mu struct {
 		sync.Mutex
 		setHistory
-		checking bool // watchers no longer leave their connections by themselves
+		checking bool // Check has begun, so watchers no longer disconnect on purpose
 	}
 }
 
@@ -45,8 +47,8 @@ type SetCounts struct {
 	Adds     int `json:"adds"`    // acknowledged
 	Deletes  int `json:"deletes"` // acknowledged
 	Watchers int `json:"watchers"`
-	Changes  int `json:"changes"` // that all watchers together saw after the present state
-	Gaps     int `json:"gaps"`    // after which a watcher had to begin anew
+	Changes  int `json:"changes"` // total changes that the watchers saw after their initial state
+	Gaps     int `json:"gaps"`    // gaps that forced a watcher to start over
 }
 
 // NewSet returns an empty set. It is written and read at the endpoints of the settings, and watched
@@ -75,8 +77,9 @@ func (s *Set) Write(ctx context.Context) {
 	}
 }
 
-// write deletes only elements whose add was acknowledged, and each only once. So an add of unknown
-// outcome cannot arrive after a delete, and a key has at most one put and then one delete.
+// write runs one writer. It deletes only elements whose add was acknowledged, and each of them only
+// once. An add with an unknown outcome therefore cannot arrive after a delete, and each key has at
+// most one put followed by one delete.
 func (s *Set) write(p *application) {
 	var own []string
 	for n := 0; p.next(); n++ {
@@ -139,8 +142,9 @@ func (s *Set) Check(ctx context.Context) (counts SetCounts) {
 	return counts
 }
 
-// awaitWatchers reads the set again in each round, because a write of unknown outcome can still
-// take effect.
+// awaitWatchers waits until all watchers agree with the contents of the set, and returns the
+// violations. It reads the set again in each round, because a write with an unknown outcome can
+// still take effect.
 func (s *Set) awaitWatchers(ctx context.Context) []error {
 	p, err := s.settings.program(ctx, firstSetProgram+setWriters)
 	if err != nil {

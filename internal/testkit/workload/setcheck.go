@@ -9,13 +9,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// setState has the last event of each key. A read of the set has only puts.
+// setState maps each key to its last event. A listing of the set is represented by put events.
 type setState map[string]setEvent
 
 func (s setState) has(key string) bool { return s[key].kind == wire.EventPut }
 
-// wrong returns the violations that no later event can correct: the first one of the final read,
-// and the first one of each watcher. All writes must have ended.
+// wrong returns the violations that no later event can correct: the first violation in the final
+// read, and the first violation of each watcher. All writes must have ended.
 func (h *setHistory) wrong(final setState) (violations []error) {
 	keys := slices.Sorted(maps.Keys(h.elements))
 	if err := h.checkFinal(keys, final); err != nil {
@@ -109,7 +109,7 @@ func (h *setHistory) happened(event setEvent) error {
 	return nil
 }
 
-// behind returns for each watcher the first thing that it has yet to see.
+// behind returns an error for each watcher that has not yet caught up with the final read.
 func (h *setHistory) behind(final setState) (missing []error) {
 	keys := slices.Sorted(maps.Keys(h.elements))
 	for _, w := range h.watchers {

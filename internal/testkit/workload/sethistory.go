@@ -13,7 +13,8 @@ type setHistory struct {
 	gaps     int
 }
 
-// moment orders what happens in a setHistory. 0: it has not happened.
+// moment is a logical time that orders the events of a setHistory. 0 means that the event has not
+// happened.
 type moment int
 
 func (m moment) before(other moment) bool { return m != 0 && m < other }
@@ -24,7 +25,7 @@ type element struct {
 	revision    uint64 // of the add; 0 if it was not acknowledged
 }
 
-// setWrite is an add or a delete. The zero value was never sent.
+// setWrite is an add or a delete. The zero value is a write that was never sent.
 type setWrite struct {
 	began, ended moment
 	outcome      wire.Outcome
@@ -36,26 +37,28 @@ func (w setWrite) acknowledgedBefore(m moment) bool {
 	return w.outcome == wire.Applied && w.ended.before(m)
 }
 
-// setWatcher has one view after the other. The last one is in use.
+// setWatcher is the record of one watcher. It gets a new view each time the watcher starts over,
+// and the last view is the current one.
 type setWatcher struct {
 	name  string
-	moves bool // it leaves its connections by itself
+	moves bool // the watcher disconnects on purpose from time to time
 	views []*setView
 }
 
-// setView is what a watcher saw from a present state on, over any number of connections, until it
-// began anew.
+// setView is what a watcher saw from one initial state until it started over. It may span any
+// number of connections.
 type setView struct {
 	began, ready moment
 	state        []setEvent // before the first EventReady
-	changes      []setEvent // after it
+	changes      []setEvent // after the first EventReady
 }
 
-// setEvent is smaller than a client.Event, because a run of an hour has a million of them.
+// setEvent holds only the needed parts of a client.Event, because an hour-long run records a
+// million events.
 type setEvent struct {
 	kind, key  string
 	revision   uint64
-	wrongValue bool // of a put: the value of an element is its key
+	wrongValue bool // the event is a put whose value differs from its key
 }
 
 func newSetEvent(kind string, item client.Item) setEvent {
@@ -80,7 +83,7 @@ func (h *setHistory) see(w *setWatcher, e client.Event) {
 	switch {
 	case e.Kind == wire.EventReady && v.ready == 0:
 		v.ready = h.now()
-	case e.Kind == wire.EventReady: // each connection has one
+	case e.Kind == wire.EventReady: // a resumed connection sends EventReady again
 	case v.ready == 0:
 		v.state = append(v.state, newSetEvent(e.Kind, e.Item))
 	default:

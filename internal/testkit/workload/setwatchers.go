@@ -9,14 +9,14 @@ import (
 	"github.com/kvorum/kvorum/client"
 )
 
-// Faults break only few connections in a run. So one watcher leaves its connection by itself.
+// Faults break only a few connections in a run, so one watcher also disconnects on purpose.
 const (
-	leavesIn     = 10 // after one of so many events
-	beginsAnewIn = 5  // and forgets its position in one of so many cases
+	leavesIn     = 10 // it disconnects after one event in leavesIn, on average
+	beginsAnewIn = 5  // it forgets its position after one disconnect in beginsAnewIn
 )
 
-// StartWatchers starts a watcher that stays at each endpoint, one that goes on at another endpoint
-// after a failure, and one that does so all the time. They run until StopWatchers.
+// StartWatchers starts one watcher for each endpoint, one watcher that switches endpoints after a
+// failure, and one that also disconnects on purpose. They run until StopWatchers is called.
 func (s *Set) StartWatchers() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stopWatchers = stop
@@ -42,7 +42,7 @@ func (s *Set) StopWatchers() {
 	s.watchers.Wait()
 }
 
-// hostOf leaves out the token that an endpoint can contain.
+// hostOf returns the host of an endpoint, without the token that the URL may contain.
 func hostOf(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil {
@@ -51,7 +51,7 @@ func hostOf(endpoint string) string {
 	return u.Host
 }
 
-// watch begins each watch at the next endpoint.
+// watch runs one watcher until it is stopped. Each new connection begins at the next endpoint.
 func (s *Set) watch(p *application, w *setWatcher) {
 	after := ""
 	for turn := p.number; ; turn++ {
@@ -68,7 +68,8 @@ func (s *Set) watch(p *application, w *setWatcher) {
 	}
 }
 
-// watchOnce records the events of one watch. See follow for the positions.
+// watchOnce records the events of one watch. The parameter after and the result are positions, as
+// in application.follow.
 func (s *Set) watchOnce(p *application, w *setWatcher, after string) string {
 	if after == "" {
 		s.record(func(h *setHistory) { h.beginView(w) })

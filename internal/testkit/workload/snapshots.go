@@ -11,7 +11,7 @@ import (
 // auditSnapshots checks that no snapshot has a part of a transfer without the rest.
 func (p *application) auditSnapshots() {
 	for p.next() {
-		for range 3 { // they meet different steps of the transfers that began at the same tick
+		for range 3 { // successive listings catch different phases of the transfers that began at the same tick
 			items, err := listItems(p.client, client.ListOptions{Prefix: applicationPrefix + "account-", Snapshot: true})
 			if p.check(err); err != nil {
 				break
@@ -24,8 +24,8 @@ func (p *application) auditSnapshots() {
 	}
 }
 
-// keySeries is numbered keys in different shards. Each is created after the one before was
-// acknowledged, so there is a gap at no moment.
+// keySeries is a series of numbered keys in different shards. Each key is created only after the
+// previous one was acknowledged, so a snapshot must never show a gap in the series.
 type keySeries struct{ acknowledged atomic.Int64 }
 
 const seriesPrefix = applicationPrefix + "series/"

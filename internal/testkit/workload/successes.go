@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// Success is something that one of the Applications has done or seen, and so could check.
+// Success names an event that gave one of the Applications something to check.
 type Success string
 
-// Each program has one of these. If it never had it, its check proves nothing.
+// Each client is expected to have one of these successes. If the success never occurs, the client's
+// checks prove nothing.
 const (
 	Transferred        Success = "transfer applied"
 	Audited            Success = "accounts read together"
@@ -41,7 +42,7 @@ const (
 	CallForbidden      Success = "call forbidden by a token"
 )
 
-// These need faults or luck, so a single run may lack them.
+// These successes depend on faults or on chance, so a single run may lack them.
 const (
 	WatchResumed  Success = "watch resumed after a break"
 	LockTakenOver Success = "lock taken over"
@@ -58,9 +59,10 @@ const minSuccesses = 3
 // ApplicationsReport says how much a run of the Applications proves.
 type ApplicationsReport struct {
 	Successes map[Success]int `json:"successes"`
-	// Undecided says why nobody knows whether the transactions were strictly serializable.
+	// Undecided is the reason why the check for strict serializability reached no verdict, or "".
 	Undecided string `json:"undecided,omitempty"`
-	// DeadlineReads are left to check if Applications.WrongWallClocks is set.
+	// DeadlineReads are the reads that the caller must check if Applications.WrongWallClocks is
+	// set.
 	DeadlineReads []DeadlineRead `json:"deadline_reads,omitempty"`
 }
 
@@ -74,7 +76,7 @@ func (r ApplicationsReport) Missing() (missing []Success) {
 	return missing
 }
 
-// successes is shared by all programs of a run.
+// successes counts the successes of all clients of a run.
 type successes struct {
 	mu     sync.Mutex
 	counts map[Success]int
@@ -95,8 +97,8 @@ func (s *successes) all() map[Success]int {
 	return maps.Clone(s.counts)
 }
 
-// await returns when each of the successes has occurred minSuccesses times. After the limit it
-// returns those that have not.
+// await waits until each needed success has occurred minSuccesses times. If limit passes first, it
+// returns the successes that have occurred less often.
 func (s *successes) await(needed []Success, limit time.Duration) (missing []Success) {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		counts := s.all()

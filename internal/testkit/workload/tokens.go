@@ -25,7 +25,8 @@ type tokenUser struct {
 	watches  sync.WaitGroup
 }
 
-// token has at least one prefix in Permissions.Read.
+// token is an access token that a tokenUser has created. Its Permissions.Read has at least one
+// prefix.
 type token struct {
 	wire.Permissions
 	name, secret string
@@ -82,7 +83,8 @@ func (u *tokenUser) create() {
 	})
 }
 
-// revoke forgets the token if the outcome is not known.
+// revoke revokes a random valid token. If the request fails, the token's state may be unknown, so
+// it is no longer checked.
 func (u *tokenUser) revoke() {
 	i := u.random.IntN(len(u.valid))
 	t := u.valid[i]
@@ -124,7 +126,7 @@ func (u *tokenUser) try(endpoint string) bool {
 	return true
 }
 
-// forged returns a token with the same id and another secret part.
+// forged returns a token with the same id but a different secret part.
 func forged(secret string) string {
 	i := len(secret) - 3
 	if secret[i] == '2' {
@@ -152,8 +154,9 @@ func (u *tokenUser) compareTokens(promise Promise, list []wire.Token) error {
 	return nil
 }
 
-// unfinished returns an error until all changes of tokens have taken effect. Only nodes that can
-// list keys count: one that stays cut off cannot learn of them.
+// unfinished returns an error until all creations and revocations of tokens have taken effect. It
+// checks only the nodes that can list keys, because a node that remains cut off cannot learn of the
+// changes.
 func (u *tokenUser) unfinished() error {
 	for i, endpoint := range u.Endpoints {
 		if got := u.requestAt(endpoint, u.Token, httpRequest{method: "GET", target: "/v1/kv?prefix=" + guardedPrefix}); strings.Contains(got.body, `"complete":true`) {

@@ -13,7 +13,8 @@ import (
 
 const (
 	guardedPrefix = applicationPrefix + "guarded/"
-	// forbiddenValue is in the writes that must be refused, so no read may find it.
+	// forbiddenValue is the value of the writes that must be refused, so no read may ever return
+	// it.
 	forbiddenValue = "forbidden-value"
 )
 
@@ -32,14 +33,15 @@ func (u *tokenUser) drawPermissions() wire.Permissions {
 	return r
 }
 
-// allows follows docs/security.md. It does not use the methods of wire.Permissions, which it
-// checks.
+// allows reports whether the permissions allow reading or writing the key, according to
+// docs/security.md. It does not use the methods of wire.Permissions, because those are under test.
 func allows(r wire.Permissions, key string, writes bool) bool {
 	covers := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
 	return r.Admin || slices.ContainsFunc(r.Write, covers) || !writes && slices.ContainsFunc(r.Read, covers)
 }
 
-// drawGuardedKey returns a key or prefix at the border of the permissions.
+// drawGuardedKey returns a key or prefix that is just inside or just outside what the permissions
+// cover.
 func (u *tokenUser) drawGuardedKey(r wire.Permissions) string {
 	near := cmp.Or(oneOf(u.random, slices.Concat(r.Read, r.Write, []string{""})...), guardedPrefix+"d")
 	return oneOf(u.random, near, near, near+"x", near+"y", near[:len(near)-1], guardedPrefix+"x"+near)
@@ -86,8 +88,9 @@ func (u *tokenUser) guardedOperation(key, value string, writes bool) string {
 	return fmt.Sprintf(`{"key":%q,"op":%s}`, key, kind)
 }
 
-// drawGuardedOperations returns a batch or a transaction of which one part, about the key, may be
-// forbidden. All others are allowed, and often have the same key: no right may follow from them.
+// drawGuardedOperations returns a batch or a transaction, and whether the permissions allow it. One
+// part of the request accesses key and may be forbidden. All other parts are allowed and often use
+// the same key, to check that an allowed part does not make the server accept the forbidden one.
 func (u *tokenUser) drawGuardedOperations(r wire.Permissions, key, value string) (httpRequest, bool) {
 	const compare, then, otherwise = 0, 1, 2
 	part := func(list int, key string, writes bool) string {
@@ -120,7 +123,8 @@ func (u *tokenUser) drawGuardedOperations(r wire.Permissions, key, value string)
 	return httpRequest{method: "POST", target: "/v1/txn", body: fmt.Sprintf(`{"compare":[%s],"then":[%s],"else":[%s]}`, lists...)}, isAllowed
 }
 
-// statusOfLastOperation is the status of the reply, except for a batch that was read.
+// statusOfLastOperation returns the HTTP status of the reply. For a batch that was accepted, it
+// returns the status of the last operation instead.
 func statusOfLastOperation(request httpRequest, got httpReply) int {
 	if !strings.HasPrefix(request.target, "/v1/batch") || got.status != http.StatusOK {
 		return got.status

@@ -9,16 +9,19 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// accounts are in different slots. Money moves between them, and never appears or disappears.
+// accounts returns the keys of the accounts, which are in different slots. Transfers move money
+// between them, so the total never changes.
 func accounts() []string {
 	return []string{applicationPrefix + "account-a", applicationPrefix + "account-b", applicationPrefix + "account-c", applicationPrefix + "account-d"}
 }
 
-// lowestBalance is close to the first balance, 0, so that transfers often compete for the rest.
+// lowestBalance is the overdraft limit. It is close to the initial balance of 0, so that transfers
+// often compete for the last available money.
 const lowestBalance int64 = -2
 
-// drawTransfer keeps an account from going below lowestBalance, by a comparison or by a bound. The
-// last operation of each list increments a counter.
+// drawTransfer generates a transfer that cannot take an account below lowestBalance, enforced by
+// either a comparison or a bound on the increment. Whichever branch runs, its last operation
+// increments counterKey.
 func (p *application) drawTransfer(counterKey string) wire.TransactionRequest {
 	all := accounts()
 	order := p.random.Perm(len(all))
@@ -36,7 +39,8 @@ func (p *application) drawTransfer(counterKey string) wire.TransactionRequest {
 	}
 }
 
-// transfer also counts its transfers, to see that each is executed once.
+// transfer moves money between accounts. It also counts its transfers in a key, to check that each
+// is executed exactly once.
 func (p *application) transfer() {
 	done := counter{key: fmt.Sprintf("%stransfers-%d", applicationPrefix, p.number)}
 	for p.next() {
@@ -53,7 +57,7 @@ func (p *application) transfer() {
 	}
 }
 
-// audit reads all accounts at one moment: they begin at 0, so the sum must be 0.
+// audit reads all accounts in one transaction. They all begin at 0, so their sum must be 0.
 func (p *application) audit() {
 	for p.next() {
 		var reads wire.TransactionRequest
@@ -68,7 +72,7 @@ func (p *application) audit() {
 		p.succeeded(Audited)
 		sum := 0
 		for _, o := range reply.Results {
-			n, _ := strconv.Atoi(string(o.Value)) // an absent account has 0
+			n, _ := strconv.Atoi(string(o.Value)) // an absent account counts as 0
 			if int64(n) < lowestBalance {
 				p.Broken(TransactionIsolation.errorf("an account has %d, but no transfer may leave less than %d", n, lowestBalance))
 			}
@@ -93,7 +97,7 @@ func (p *application) auditBackups() {
 
 func balanceOf(accounts []client.Item) (sum int) {
 	for _, item := range accounts {
-		n, _ := strconv.Atoi(string(item.Value)) // only increments write them
+		n, _ := strconv.Atoi(string(item.Value)) // only increments write the accounts, so the value is a number
 		sum += n
 	}
 	return sum

@@ -25,8 +25,8 @@ const (
 
 func allWatchedKeys() []string { return []string{stayingKey, deletedKey, expiringKey} }
 
-// watchedKeys are a few keys that one program changes, one change after the other, while others
-// watch them. A watcher must see each change once and in order, and must not fall silent.
+// watchedKeys are a few keys that one client changes sequentially while other clients watch them. A
+// watcher must see each change once and in order, and must not stop receiving events.
 type watchedKeys struct {
 	watching     context.Context // ends when the writer has finished
 	stopWatchers context.CancelFunc
@@ -48,10 +48,10 @@ type change struct {
 type watchedView struct {
 	newest map[string]uint64 // highest revision that it has seen, by key
 
-	// These begin anew after a gap.
+	// The following fields start over after a gap.
 	present map[string]uint64 // revisions of the keys that exist
-	ready   bool              // it has the present state, and gets changes
-	from    int               // it must see the acknowledged changes from this number on
+	ready   bool              // the watcher has received the initial state, and now receives changes
+	from    int               // the watcher must see all acknowledged changes from this number on
 }
 
 func newWatchedKeys(ctx context.Context) *watchedKeys {
@@ -77,7 +77,8 @@ func (w *watchedKeys) write(p *application) {
 	}
 }
 
-// send returns the revision of the change, or 0 if none was acknowledged.
+// send sends the write o. It returns the revision of the change, or 0 if no change was
+// acknowledged.
 func (w *watchedKeys) send(p *application, o wire.BatchOperation) uint64 {
 	w.mu.Lock()
 	w.begun++
@@ -98,8 +99,9 @@ func (w *watchedKeys) send(p *application, o wire.BatchOperation) uint64 {
 	return c.revision
 }
 
-// awaitWatchers writes each key again, and reports a watcher that does not get this far. It goes on
-// writing, because a late delete could hide a put from a watcher that begins anew.
+// awaitWatchers writes each key again, and reports a watcher that does not see these writes within
+// CatchUp. It keeps writing while it waits, because a delayed delete could hide a put from a
+// watcher that starts over.
 func (w *watchedKeys) awaitWatchers(p *application) {
 	goal := map[string]uint64{}
 	for end := time.Now().Add(p.CatchUp); time.Now().Before(end); time.Sleep(p.Pause) {
@@ -146,7 +148,7 @@ func (w *watchedKeys) addWatcher() *watchedView {
 	return v
 }
 
-// watchOnOneConnection stays on its connection as long as heartbeats come.
+// watchOnOneConnection runs a watcher that keeps its connection for as long as heartbeats arrive.
 func (w *watchedKeys) watchOnOneConnection(p *application) {
 	cl := p.newClient(p.number, func(c *client.Config) { c.AttemptTimeout = longWatchTimeout })
 	defer cl.Close()
@@ -164,7 +166,7 @@ func (w *watchedKeys) watch(p *application) {
 		}
 		after = p.follow(watchedPrefix, after, func(event client.Event) bool {
 			switch {
-			case v.ready && event.Kind == wire.EventReady: // each connection has one
+			case v.ready && event.Kind == wire.EventReady: // a resumed connection sends EventReady again
 				p.succeeded(WatchResumed)
 			case v.ready:
 				p.succeeded(Watched)
@@ -180,7 +182,7 @@ func (w *watchedKeys) watch(p *application) {
 	}
 }
 
-// see notes an event, and returns what is wrong with it.
+// see records an event, and returns an error if the event is wrong.
 func (w *watchedKeys) see(v *watchedView, e client.Event) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -193,7 +195,7 @@ func (w *watchedKeys) see(v *watchedView, e client.Event) (err error) {
 		return nil
 	case v.ready:
 		err = errors.Join(v.follows(e), w.agrees(v, e))
-	case revision < v.newest[key]: // the present state may have been seen before
+	case revision < v.newest[key]: // an initial state may repeat a known revision, but must not be older
 		err = fmt.Errorf("it has seen revision %d before", v.newest[key])
 	}
 	v.newest[key] = max(v.newest[key], revision)
@@ -203,8 +205,9 @@ func (w *watchedKeys) see(v *watchedView, e client.Event) (err error) {
 	return err
 }
 
-// follows checks that a change begins where the last one of its key ended. So it also finds missing
-// changes that nobody has acknowledged: expiries, and writes of unknown outcome.
+// follows checks that the previous revision in an event is the last revision that the watcher saw
+// for the key. This also detects missing changes that were never acknowledged to a client:
+// expiries, and writes with an unknown outcome.
 func (v *watchedView) follows(e client.Event) error {
 	key, before := e.Item.Key, uint64(0)
 	if e.Previous != nil {
@@ -237,13 +240,15 @@ func (w *watchedKeys) agrees(v *watchedView, e client.Event) error {
 	return nil
 }
 
-// longWatchTimeout is longer than the time between two heartbeats of a watch. The usual client of a
-// program gives up earlier and connects again, which would hide a stream that has fallen silent.
+// longWatchTimeout is longer than the interval between two heartbeats of a watch. With the usual
+// timeout, the Go client gives up earlier and reconnects, which would hide a stream that has
+// stopped sending events.
 const longWatchTimeout = 11 * time.Second
 
-// follow passes the events of a prefix to see, until see reports false or the watch fails. It
-// begins after a position, or with the present state if that is "". It returns the position after
-// which the next watch goes on, or "" if that must begin anew.
+// follow watches a prefix and passes the events to see, until see returns false or the watch fails.
+// The watch resumes from the position after, or begins with the current state if after is "".
+// follow returns the position from which the next watch resumes, or "" if the next watch must start
+// over.
 func (p *application) follow(prefix, after string, see func(client.Event) bool) string {
 	for event, err := range p.client.Watch(p.ctx, client.WatchOptions{Prefix: prefix, After: after, Previous: true}) {
 		if err != nil {

@@ -15,13 +15,13 @@ import (
 // keyLog is the history of one key in commit order. State i is what a reader sees after i changes.
 type keyLog struct {
 	states []string         // what a read shows: the value with its revision, or absent
-	at     []position       // state -> entry that made it; zero for the first
-	place  map[string][]int // state -> where it is in states
-	writes map[string]int   // unique value or idempotency key of a write -> the state that it made
+	at     []position       // for each state, the log entry that created it; zero for the first state
+	place  map[string][]int // for each string in states, the indexes at which it occurs
+	writes map[string]int   // maps a write's unique value or idempotency key to the index of the state that it created
 }
 
-// position is a log entry. Shards that hold a key one after the other have ascending numbers: a
-// split gives the new shard the next number. So positions of one key can be compared.
+// position identifies a log entry. The positions of one key can be compared across shards, because
+// a key moves only in a split, and the new shard always has a higher number.
 type position struct {
 	shard wire.Shard
 	index uint64
@@ -105,8 +105,8 @@ func weakReads(logs map[string]*keyLog, ops []lin.Operation) (failures []Violati
 	return failures
 }
 
-// Slack is added to the bound of reads, for clocks that drift by up to 10 % and for the time of a
-// request on the network.
+// Slack is added to the staleness bound of reads. It allows for clocks that drift by up to 10%, and
+// for the time that a request spends on the network.
 const Slack = MaxStale / 8
 
 func (l *keyLog) check(ops []*lin.Operation) (failures []Violation) {
@@ -128,8 +128,8 @@ func (l *keyLog) check(ops []*lin.Operation) (failures []Violation) {
 			continue
 		}
 		newest := places[len(places)-1]
-		// The read must show at least the state when its bound began, which includes all writes
-		// acknowledged before.
+		// A bounded read must show at least the writes that were acknowledged more than
+		// MaxStale+Slack before its call.
 		if wire.Consistency(o.Input.Consistency) == wire.Bounded && newest < l.acknowledgedBefore(ops, o.Call-int64(MaxStale+Slack)) {
 			failures = append(failures, Violation{"bounded reads", fmt.Sprintf("%s: overwritten more than %s before the call", o, time.Duration(MaxStale)), o.Return})
 		}
@@ -143,7 +143,8 @@ func (l *keyLog) stateAt(p position) int {
 	return after - 1
 }
 
-// acknowledgedBefore returns the newest state that a client knew of at the given time.
+// acknowledgedBefore returns the index of the newest state whose write was acknowledged before the
+// given time.
 func (l *keyLog) acknowledgedBefore(ops []*lin.Operation, at int64) (newest int) {
 	for _, o := range ops {
 		if o.Outcome != lin.Applied || o.Output.Result != lin.OK || o.Return >= at {

@@ -21,30 +21,33 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// Config of the clients. Endpoints is needed.
+// Config configures the clients. Only Endpoints is required.
 type Config struct {
 	Credentials
 	Seed    uint64
-	Clients int // concurrent ones, each with one operation at a time; default 8
-	First   int // number of the first client: workloads of one history must not share numbers
-	// Bound is the number of additional clients that use only one endpoint each. They are numbered
-	// after the others, mostly read a few times a second, and have short timeouts. Normal clients
-	// avoid a node that hangs. Bound clients keep asking it, so that requests are waiting when it
-	// continues. Such a node may reply with old data.
+	Clients int // number of concurrent clients, each with one operation at a time; default 8
+	First   int // number of the first client; workloads that share a history must use different numbers
+	// Bound is the number of additional clients that are each bound to a single endpoint. They are
+	// numbered after the other clients, mostly read a few times a second, and have short timeouts.
+	// Normal clients avoid a node that hangs, but bound clients keep sending to it. Requests are
+	// therefore waiting when the node resumes, which is when it is most likely to reply with old
+	// data.
 	Bound     int
-	Endpoints []string // base URLs; each client prefers another
+	Endpoints []string // base URLs; each client tries a different one first
 	Keys      []string // default DefaultKeys
 	// Pause is the mean time between the operations of a client that is not bound. Each pause is
 	// random. Default 50 ms.
 	Pause time.Duration
-	// Rate, if not 0, replaces Pause. It is the number of operations per second of all clients that
-	// are not bound together. After an outage they work faster until they have caught up.
+	// Rate, if not 0, replaces Pause. It is the total number of operations per second of all
+	// clients that are not bound. After an outage the clients work faster until they have caught
+	// up.
 	Rate float64
-	// Tick, if not 0, lets these clients begin operations only at multiples of it, so that several
-	// begin at the same time, like programs with timers. It limits the rate, because each client
-	// begins at most one operation per tick.
+	// Tick, if not 0, makes the clients that are not bound begin operations only at multiples of
+	// Tick, so that several operations begin at the same time. It limits the rate, because each
+	// client begins at most one operation per tick.
 	Tick time.Duration
-	// AttemptTimeout and OperationTimeout are the client's; defaults 2 s and 6 s.
+	// AttemptTimeout and OperationTimeout are the timeouts of the Go client for one attempt and for
+	// a whole operation. They default to 2 s and 6 s.
 	AttemptTimeout, OperationTimeout time.Duration
 	// ShortAttemptTimeout, if not 0, is the AttemptTimeout of one client in four. Such a client may
 	// repeat a request, if that is safe, while another node still executes it.
@@ -60,20 +63,21 @@ type Config struct {
 	// EndpointsOnly makes all clients use only the endpoints. They do not look up the addresses of
 	// the nodes.
 	EndpointsOnly bool
-	Zone          string // of the clients that look them up; "": none
+	Zone          string // zone of the clients that look up the addresses of the nodes; "" for none
 	// Backups lets clients take backups sometimes. The cluster must then contain only the keys of
 	// the history.
 	Backups bool
-	// Restore restores some of the keys from a backup before the clients begin. The cluster must be
-	// empty.
+	// Restore makes Run restore some of the keys, as from a backup, before the clients begin. The
+	// cluster must be empty.
 	Restore bool
-	// FullTimeout gives every operation the full OperationTimeout, and reads no conditions. Then an
-	// operation without a result is a failure of the cluster, and reported as unexpected, too.
+	// FullTimeout gives every operation the full OperationTimeout, and disables conditional reads.
+	// An operation that ends without a result then counts as a failure of the cluster, and is also
+	// reported to Unexpected.
 	FullTimeout bool
 	// Shared makes all clients that are not bound use one client.Client, which auto-batches their
 	// calls.
 	Shared bool
-	// PutsOnly makes all clients only put.
+	// PutsOnly makes the clients send nothing but puts.
 	PutsOnly bool
 	// Operations limits the operations of all clients together. A batch or an append counts as one.
 	// 0: no limit.
@@ -84,8 +88,8 @@ type Config struct {
 	Unexpected func(error)
 }
 
-// DefaultKeys returns keys for n shards of the last-byte slot function. Some share a slot, so that
-// their revisions interleave.
+// DefaultKeys returns n keys whose last bytes, and therefore slots, vary. If n is more than 26,
+// some keys share a slot, so that their revisions interleave.
 func DefaultKeys(n int) []string {
 	keys := make([]string, 0, n)
 	for i := range n {
@@ -167,10 +171,10 @@ func Run(ctx context.Context, c Config, r Recorder) error {
 	return nil
 }
 
-// A client that is not bound sends a batch in one of batchIn turns.
+// A client that is not bound sends a batch once in batchIn turns, on average.
 const batchIn = 20
 
-// With lists, a client appends in one of growIn turns.
+// If Config.Lists is set, a client appends to a list once in growIn turns, on average.
 const growIn = 6
 
 // worker is one client. It executes random operations of all kinds, and writes only unique values.
@@ -179,13 +183,13 @@ type worker struct {
 	number        int
 	isBound       bool // see Config.Bound
 	recorder      Recorder
-	budget        *atomic.Int64 // of operations; nil: no bound
+	budget        *atomic.Int64 // number of operations left; nil if unlimited
 	pace          *pace
 	client        *client.Client
 	random        *rand.Rand
-	optionsRandom *rand.Rand // nil: no short timeouts, and no conditions of reads
+	optionsRandom *rand.Rand // chooses short timeouts and the conditions of reads; nil disables both
 	backups       backupTurns
-	seen          map[string]seen // by key; nil until something is
+	seen          map[string]seen // last known state of each key; nil until the first reply
 	written       int
 }
 
@@ -243,8 +247,9 @@ func (w *worker) step() {
 	}
 }
 
-// boundRead draws a read for a bound client. If its node is cut off from the others, the node can
-// still answer bounded and stale reads, and only bound clients ask it for them.
+// boundRead generates a read for a bound client. Some of these reads are bounded or stale, because
+// a node that is cut off from the others can still answer those, and only bound clients keep
+// sending to such a node.
 func (w *worker) boundRead() *lin.Operation {
 	o := &lin.Operation{Key: w.Keys[w.random.IntN(len(w.Keys))], Client: w.number, Kind: lin.Get}
 	switch w.random.IntN(12) {
@@ -264,7 +269,7 @@ func (w *worker) wait() time.Duration {
 	return w.pace.wait(times, time.Now())
 }
 
-// next draws an operation.
+// next generates a random operation on a random key.
 func (w *worker) next() *lin.Operation { return w.nextOn(w.Keys[w.random.IntN(len(w.Keys))]) }
 
 func (w *worker) nextOn(key string) *lin.Operation {
@@ -317,7 +322,7 @@ func (w *worker) fillWrite(o *lin.Operation) {
 	o.Input.Value = name + ":" + strings.Repeat("x", padding)
 }
 
-// makeRepeatable gives the write that was filled last an idempotency key.
+// makeRepeatable gives an idempotency key to the write that was most recently passed to fillWrite.
 func (w *worker) makeRepeatable(o *lin.Operation) {
 	if o.Kind != lin.Get {
 		o.Input.IdempotencyKey = fmt.Sprintf("w-%d-%d", w.number, w.written)
@@ -330,8 +335,8 @@ const (
 	maxBoundTimeout = 700 * time.Millisecond
 )
 
-// One operation in shortTimeoutIn has a short timeout, which ends it in the middle of its attempts,
-// as impatient users do.
+// One operation in shortTimeoutIn has a short timeout. This imitates an impatient user, who gives
+// up while the Go client is still retrying.
 const shortTimeoutIn = 8
 
 func (w *worker) drawTimeout() time.Duration {
@@ -373,12 +378,13 @@ func (w *worker) reportUnexpected(err error) {
 
 // seen is the last state of a key that a client knows.
 type seen struct {
-	latest   uint64 // revision; 0: absent
-	revision uint64 // of value; 0: no value was ever told
+	latest   uint64 // latest known revision; 0 if the key was absent
+	revision uint64 // revision of value; 0 if no value is known
 	value    string
 }
 
-// remember keeps the state of the key in the reply. Later conditions use it.
+// remember stores the state of the key that the reply shows, for use in the conditions of later
+// operations.
 func (w *worker) remember(o *lin.Operation) {
 	if o.Output.Result == "" || o.Kind == lin.List || o.Kind == lin.Delete && o.Output.Result == lin.OK {
 		return

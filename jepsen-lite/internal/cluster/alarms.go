@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// unreadableLog is in the message with which a node ends itself after a read error.
+// unreadableLog is part of the message that a node logs when it exits because of a read error.
 const unreadableLog = "cannot be read ("
 
-// EndedByReadError reports whether the node has ended because its log could not be read. That is
-// not an alarm, and the node can be started again.
+// EndedByReadError reports whether the node has exited because it could not read its Raft log. Such
+// an exit is expected, and the node can be started again. Any other exit is returned as an error.
 func (n *Node) EndedByReadError() (ended bool, err error) {
 	if ended, err = n.AcceptEnd(1, unreadableLog); ended {
 		n.http.CloseIdleConnections()
@@ -21,8 +21,8 @@ func (n *Node) EndedByReadError() (ended bool, err error) {
 	return ended, err
 }
 
-// Alarms returns messages that no node may ever write to its log: panics, including those in
-// request handlers, after which net/http continues, and reports of the race detector.
+// Alarms searches the logs of the nodes for messages that must never appear: panics and reports of
+// the race detector. This includes panics in request handlers, which do not end the process.
 func (c *Cluster) Alarms() (alarms []string, err error) {
 	for _, n := range c.Nodes {
 		found, reading := alarmsIn(n.Name, n.LogFile)
@@ -31,7 +31,7 @@ func (c *Cluster) Alarms() (alarms []string, err error) {
 	return alarms, err
 }
 
-// AlarmsIn does the same for the logs of the given nodes in a directory.
+// AlarmsIn is like Cluster.Alarms for the log files of the given nodes in a directory.
 func AlarmsIn(directory string, nodes []string) (alarms []string, err error) {
 	for _, name := range nodes {
 		found, reading := alarmsIn(name, filepath.Join(directory, name+".log"))

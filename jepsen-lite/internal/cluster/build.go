@@ -44,8 +44,9 @@ func build(ctx context.Context, dir string, flags ...string) (string, error) {
 	return program, nil
 }
 
-// command is like exec.CommandContext, but the end of ctx also ends the processes that the program
-// has started. It makes no process group for that, because sudo could not ask for a password there.
+// command is like exec.CommandContext, but canceling ctx also terminates the descendants of the
+// program. It does not use a process group for this, because sudo cannot ask for a password in a
+// background process group.
 func command(ctx context.Context, program string, arguments ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, arguments...)
 	cmd.WaitDelay = 2 * time.Second

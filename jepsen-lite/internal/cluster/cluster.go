@@ -24,13 +24,13 @@ type Options struct {
 	Dir    string // parent directory of the data directories and logs
 	Name   string // --cluster; default "test"
 	Shards int    // default 3
-	Nodes  int    // default 3; each of up to three nodes has a replica of every shard
+	Nodes  int    // default 3; with up to three nodes, every node has a replica of every shard
 	Flags  []string
-	// Zones gives the nodes the zones a, b and c by turns.
+	// Zones assigns the zones a, b and c to the nodes in round-robin order.
 	Zones bool
 	// TLS makes nodes, router and HAProxy accept only clients with TLS and a token.
 	TLS bool
-	// Place returns where a node runs. nil: on loopback, with separate ports.
+	// Place returns where a node runs. If it is nil, all nodes run on loopback, on different ports.
 	Place func(name string) Place
 }
 
@@ -102,8 +102,7 @@ func New(opt Options) (*Cluster, error) {
 	return c, nil
 }
 
-// makeSecret makes the secret of a cluster unless it is there, and returns the token for
-// administration.
+// makeSecret creates the cluster's secret file unless it exists, and returns the admin token.
 func makeSecret(file string) (token string, err error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return "", err
@@ -164,8 +163,9 @@ func (c *Cluster) flags(n *Node) []string {
 	return append(append(flags, c.securityFlags(n)...), c.opt.Flags...)
 }
 
-// securityFlags make nodes connect to each other by TLS. Without Options.TLS, clients on loopback
-// need a token for administration. Those elsewhere need none, since they would not send it.
+// securityFlags returns the flags that make nodes connect to each other over TLS. Without
+// Options.TLS, clients on loopback need a token only for administration. If the nodes are not on
+// loopback, clients need no token at all, because they do not send tokens there over plain HTTP.
 func (c *Cluster) securityFlags(n *Node) []string {
 	if c.opt.TLS {
 		return c.tlsFlags(n)
@@ -305,7 +305,8 @@ func (c *Cluster) Leader(ctx context.Context, shard wire.Shard) (*Node, error) {
 	return c.LeaderAmong(ctx, shard, c.Nodes)
 }
 
-// LeaderAmong is like Leader, but asks only the given nodes. The others may believe anything.
+// LeaderAmong is like Leader, but asks only the given nodes. It ignores other nodes that still
+// believe that they lead.
 func (c *Cluster) LeaderAmong(ctx context.Context, shard wire.Shard, nodes []*Node) (*Node, error) {
 	var leader *Node
 	err := WaitFor(ctx, fmt.Sprintf("a leader of shard %d", shard), func(ctx context.Context) error {
@@ -334,7 +335,7 @@ func (c *Cluster) LeaderAmong(ctx context.Context, shard wire.Shard, nodes []*No
 	return leader, err
 }
 
-// Close kills the running nodes and reports those that had ended by themselves.
+// Close kills the running nodes. It returns an error for each node that had exited unexpectedly.
 func (c *Cluster) Close() error {
 	var errs []error
 	for _, n := range c.Nodes {

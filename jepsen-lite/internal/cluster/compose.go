@@ -34,10 +34,10 @@ type Compose struct {
 	directory string
 	command   []string
 	ports     process.PortBlock // reserved until Close
-	// The environment: the two ports that a user sets, the image, and no other variable that
-	// docker-compose.yml reads.
+	// env is the environment of commands. Of the variables that docker-compose.yml reads, it sets
+	// only the image and the two ports that a user would set.
 	env     []string
-	observe []string // additional variable with the port of Prometheus
+	observe []string // env plus the port of Prometheus
 
 	cleaner      *exec.Cmd
 	cleanerInput io.Closer // closing it makes the cleaner remove everything
@@ -97,8 +97,9 @@ func (c *Compose) Grow(ctx context.Context, arguments ...string) (string, error)
 	return c.run(ctx, c.env, c.command[0], slices.Concat(c.command[1:], []string{"--profile", "grow"}, arguments)...)
 }
 
-// Up starts the deployment with the same command as a user. It names services only for more nodes,
-// because the profile grow would start all of its three.
+// Up starts the deployment with the same command as a user. With more than ComposeNodes nodes it
+// names the services to start, because the profile grow would otherwise start all three of its
+// nodes.
 func (c *Compose) Up(ctx context.Context) (err error) {
 	if c.nodes == ComposeNodes {
 		_, err = c.Do(ctx, "up", "-d")
@@ -108,15 +109,14 @@ func (c *Compose) Up(ctx context.Context) (err error) {
 	return err
 }
 
-// Administer waits until the cluster is there, and creates a token for administration, as a user
-// does.
+// Administer waits until the cluster exists, and creates an admin token in the same way as a user.
 func (c *Compose) Administer(ctx context.Context) error {
 	node, err := c.Container(ctx, c.Nodes()[0])
 	if err != nil {
 		return err
 	}
 	return WaitFor(ctx, "the cluster to create a token", func(ctx context.Context) error {
-		name := fmt.Sprintf("test-%d", time.Now().UnixNano()) // one whose reply was lost may exist
+		name := fmt.Sprintf("test-%d", time.Now().UnixNano()) // always a new name, because an attempt whose reply was lost may have created its token
 		token, err := c.Docker(ctx, "exec", node, "/kvorum", "token", "create", name, "--admin")
 		if err == nil {
 			c.token = strings.TrimSpace(token)
@@ -170,9 +170,9 @@ func (c *Compose) Down(ctx context.Context) error {
 	return err
 }
 
-// keepsNetwork reports whether everything except a network was removed. Docker 20.10 sometimes
-// counts killed containers as users of a network, and refuses to remove it until the engine is
-// restarted. The network can be used again.
+// keepsNetwork reports whether err only says that a network could not be removed. Docker 20.10
+// sometimes counts killed containers as users of a network, and refuses to remove the network until
+// the engine is restarted. This is harmless, because the network can be reused.
 func keepsNetwork(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "error while removing network") && strings.Contains(err.Error(), "has active endpoints")
 }
@@ -192,9 +192,10 @@ func (c *Compose) feed(ctx context.Context, env []string, input, program string,
 	return out.String(), nil
 }
 
-// removeScript waits for the end of its input. Then it removes all that has the label $1, the
-// containers with the label $2, and the image $3. It looks again after a removal, because the
-// engine may still execute a request of an interrupted command. For networks see keepsNetwork.
+// removeScript waits until its standard input is closed. Then it removes the containers, networks
+// and volumes with the label $1, the containers with the label $2, and the image $3. After removing
+// containers it lists them again, because the engine may still be executing a request from an
+// interrupted command. It ignores a failure to remove a network (see keepsNetwork).
 const removeScript = `read -r _
 trap '' PIPE
 for attempt in 1 2 3 4 5; do

@@ -25,7 +25,7 @@ func (c *Compose) Metric(ctx context.Context, service, name string) (float64, er
 	if err != nil {
 		return 0, err
 	}
-	// The static busybox crashes with -T.
+	// Do not pass a timeout with -T, because the static busybox crashes with that flag.
 	text, err := c.Docker(ctx, "exec", haproxy, "wget", "-q", "-O", "-", "http://"+service+":8080/metrics")
 	if err != nil {
 		return 0, err
@@ -33,7 +33,8 @@ func (c *Compose) Metric(ctx context.Context, service, name string) (float64, er
 	return metricIn(text, name)
 }
 
-// metricIn returns the value of a metric in Prometheus's text format. All series must have it.
+// metricIn returns the value of a metric in Prometheus's text format. All series of the metric must
+// have the same value.
 func metricIn(text, name string) (float64, error) {
 	var values []string
 	for line := range strings.Lines(text) {
@@ -47,8 +48,9 @@ func metricIn(text, name string) (float64, error) {
 	return strconv.ParseFloat(values[0], 64)
 }
 
-// Asked returns the node to which HAProxy sent a write, from its log. It returns an error if
-// HAProxy does not know the nodes from the router.
+// Asked looks up a write in HAProxy's log by its request id, and returns the node to which HAProxy
+// sent it. It returns an error if HAProxy did not use the backend "writes", which means that
+// HAProxy had not learned the nodes from the router.
 func (c *Compose) Asked(ctx context.Context, request string) (node string, err error) {
 	writes, err := c.Writes(ctx, request)
 	if err != nil {
@@ -63,7 +65,7 @@ func (c *Compose) Writes(ctx context.Context, requests ...string) ([]Access, err
 	if err != nil {
 		return nil, err
 	}
-	// Not --since: for that the engine reads the whole log, which is large under load.
+	// Use --tail, because with --since the engine reads the whole log, which is large under load.
 	log, err := c.Docker(ctx, "logs", "--tail", "2000", haproxy)
 	if err != nil {
 		return nil, err
@@ -170,7 +172,7 @@ type Usage struct {
 	Used      time.Duration
 	Read      time.Time
 	Throttled int64         // periods in which it used up its quota
-	Waited    time.Duration // for the next period, sum of all threads
+	Waited    time.Duration // time spent waiting for the next period, summed over all threads
 }
 
 // CPU returns the CPU usage of the services' containers from their cgroups. It does not include the

@@ -97,7 +97,7 @@ func (d *Disk) Fill() error {
 	return f.Sync()
 }
 
-// Free frees this space again.
+// Free releases the space that Fill used up.
 func (d *Disk) Free() error { return os.Remove(d.ballast) }
 
 // Freeze makes every write and fsync on the disk wait until Thaw.

@@ -69,8 +69,9 @@ func (c *Compose) BuildImages(ctx context.Context) error {
 	return err
 }
 
-// BuildImagesFrom makes the images that Up needs, in seconds. It runs only the last stage of the
-// Dockerfile, with a static program for Linux: see BuildStatic.
+// BuildImagesFrom builds the images that Up needs from an already compiled program, which takes
+// only seconds. It runs only the last stage of the Dockerfile. The program must be a static Linux
+// binary (see BuildStatic).
 func (c *Compose) BuildImagesFrom(ctx context.Context, program string) error {
 	if _, err := c.run(ctx, c.env, "make", "--no-print-directory", "images", "IMAGES=haproxy"); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Add starts one more node. It joins the cluster by itself; Add does not wait for that.
+// Add starts one more node. The node joins the cluster automatically; Add does not wait for that.
 func (c *Cluster) Add() (*Node, error) {
 	if err := c.addNode(); err != nil {
 		return nil, err
@@ -73,8 +73,9 @@ func (n *Node) Plan(ctx context.Context) (plan wire.PlacementPlan, err error) {
 	return plan, err
 }
 
-// Whole returns nil if no split is under way, and each of the given number of shards has a leader
-// and so many replicas that vote and are ready. Else it returns what is missing.
+// Whole returns nil if the cluster is healthy: it has the given number of shards, no split is in
+// progress, and each shard has a leader, no learners, and exactly the given number of voters, all
+// of them ready. Otherwise the error says what is missing.
 func Whole(status wire.ClusterStatus, shards, replicas int) error {
 	var missing []error
 	if len(status.Shards) != shards || len(status.Table.Splits) > 0 {

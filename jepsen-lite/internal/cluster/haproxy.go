@@ -102,7 +102,7 @@ func (h *HAProxy) nameOf(address string) string {
 	return address
 }
 
-// Sessions returns the number of requests that a node currently has from a backend.
+// Sessions returns the number of requests that a backend currently has in flight to a node.
 func (h *HAProxy) Sessions(ctx context.Context, backend, node string) (int, error) {
 	servers, err := h.Servers(ctx, backend)
 	if err != nil {
@@ -185,7 +185,7 @@ func (h *HAProxy) Log() (map[string][]Access, error) {
 	return seen, lines.Err()
 }
 
-// accessIn parses a line of the access log. Other lines are not found.
+// accessIn parses a line of the access log. For any other line, found is false.
 func accessIn(line string) (a Access, found bool, err error) {
 	const begin = `{"time":`
 	_, text, found := strings.Cut(line, begin)
@@ -221,9 +221,9 @@ func (c *Cluster) NewRouter(h *HAProxy) (*Router, error) {
 	return r, nil
 }
 
-// MakeHAProxyRepeatWrites changes the haproxy.cfg in a directory so that HAProxy repeats writes
-// that it has already sent. This is a mutant: tests check that writes executed twice are then
-// found.
+// MakeHAProxyRepeatWrites changes the haproxy.cfg in a directory so that HAProxy retries writes
+// that it has already sent. This is a deliberate bug, with which tests check that a write that is
+// executed twice is detected.
 func MakeHAProxyRepeatWrites(directory string) error {
 	const guard, mode = "    http-request disable-l7-retry unless read\n", "    option http-server-close\n"
 	h := HAProxy{HAProxy: &process.HAProxy{Directory: directory}}

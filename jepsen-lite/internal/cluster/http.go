@@ -90,7 +90,8 @@ func (n *Node) Do(ctx context.Context, method, path string, body []byte, header 
 	return &Reply{Status: response.StatusCode, Header: response.Header, Body: content}, nil
 }
 
-// URL returns the base URL of the node, with its token if a client would send it there.
+// URL returns the base URL of the node. The URL includes the token if the node uses TLS or is on
+// loopback, because clients send tokens only in those cases.
 func (n *Node) URL() string {
 	if n.token != "" && (n.usesTLS || n.isOnLoopback()) {
 		return n.scheme() + ":" + n.token + "@" + n.API
@@ -125,7 +126,7 @@ func (n *Node) Leads(ctx context.Context, shard wire.Shard) error {
 	return n.Health(ctx, fmt.Sprintf("leader?shard=%d", shard))
 }
 
-// Health requests /v1/health/<which>, with live or ready. nil means yes.
+// Health requests /v1/health/<which>, such as live or ready. It returns nil if the check passes.
 func (n *Node) Health(ctx context.Context, which string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

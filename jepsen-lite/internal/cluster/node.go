@@ -64,8 +64,8 @@ func (n *Node) Start() error {
 	return n.Process.Start()
 }
 
-// Run starts the node with additional flags and waits until it ends by itself. It is for starts
-// that the node must refuse.
+// Run starts the node with additional flags and waits until it exits. Tests use it for
+// configurations with which the node must refuse to start.
 func (n *Node) Run(ctx context.Context, flags ...string) (exitCode int, output string, err error) {
 	return n.RunAs(ctx, nil, flags...)
 }
@@ -93,8 +93,8 @@ func (n *Node) Kill() error {
 	return n.Process.Kill()
 }
 
-// Pause sends SIGSTOP. It returns when every thread has stopped, if the operating system shows
-// that, or when the process has ended.
+// Pause sends SIGSTOP and waits until every thread has stopped or the process has exited. On
+// systems that do not expose the states of threads, it returns at once.
 func (n *Node) Pause(ctx context.Context) error {
 	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("pause %s: %w", n.Name, err)

@@ -19,7 +19,8 @@ func (c *Cluster) TLS() *tls.Config { return c.tls }
 // AuthorityFile returns the PEM file that other programs need to trust the cluster.
 func (c *Cluster) AuthorityFile() string { return filepath.Join(c.opt.Dir, "authority.pem") }
 
-// loopbackFile has a certificate and its key. On loopback a node makes none by itself.
+// loopbackFile returns the PEM file with the certificate and key for servers on loopback, where a
+// node does not create a certificate automatically.
 func (c *Cluster) loopbackFile() string { return filepath.Join(c.opt.Dir, "loopback.pem") }
 
 // makeCertificates derives AuthorityFile and loopbackFile from the secret.
@@ -42,7 +43,7 @@ func (c *Cluster) makeCertificates() error {
 	if err != nil {
 		return err
 	}
-	// Hundreds of clients connect again after each timeout, so they take the cheapest handshake.
+	// Use the cheapest handshake, because hundreds of clients reconnect after each timeout.
 	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), CurvePreferences: []tls.CurveID{tls.X25519}, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
 	c.tls.RootCAs.AppendCertsFromPEM(trusted)
 	both := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed.Certificate[0]})

@@ -45,8 +45,9 @@ func WaitFor(ctx context.Context, what string, condition func(context.Context) e
 	}
 }
 
-// Await calls f and returns its error. If ctx ends first, it returns the cause of that, and f goes
-// on in the background. So after an error the caller must not use what f writes.
+// Await calls f and returns its error. If ctx ends first, Await returns the cause of ctx, and f
+// continues in the background. After an error, the caller must therefore not use anything that f
+// writes.
 func Await(ctx context.Context, f func() error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

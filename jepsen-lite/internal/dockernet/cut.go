@@ -69,8 +69,8 @@ func (n *Network) addresses(ctx context.Context, links []netns.Link) (map[string
 	addresses := map[string]string{}
 	for _, l := range links {
 		for _, member := range []string{l.From, l.To} {
-			// The packets are dropped at the end of the link, so that member must be in the network
-			// too.
+			// Look up the receiver too, to check that it is in the network, because the packets are
+			// dropped at the receiver.
 			if addresses[member] != "" {
 				continue
 			}
@@ -115,7 +115,8 @@ func (f *Fault) Counts(ctx context.Context) ([]Count, error) {
 	return f.count(ctx, "")
 }
 
-// count reads all counters, and then runs another script in the same networks.
+// count reads all counters of the fault. It also runs the script then in the network of each
+// member, after reading that member's counters.
 func (f *Fault) count(ctx context.Context, then string) ([]Count, error) {
 	counts := make([]Count, len(f.Links))
 	err := await.AllJoined(f.at, func(member string) error {
@@ -148,15 +149,16 @@ func (f *Fault) read(member, text string, counts []Count) error {
 	return nil
 }
 
-// Heal ends the fault. It does nothing if the fault has ended. It also succeeds if a container has
-// ended, whose counters are then lost.
+// Heal ends the fault. It does nothing if the fault has already ended. It also succeeds if a
+// container has exited; the counters are lost in that case.
 func (f *Fault) Heal(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.healed {
 		return nil
 	}
-	// Adding a table that exists already has no effect.
+	// Add the table before deleting it, so that the script also succeeds if the table does not
+	// exist.
 	remove := fmt.Sprintf("nft 'add table ip %s; delete table ip %s'\n", f.table, f.table)
 	counts, err := f.count(ctx, remove)
 	if err == nil {

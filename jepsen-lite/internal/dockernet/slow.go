@@ -10,9 +10,9 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
-// Slow is a member that can only send with a limited bandwidth, until it is healed. Packets wait in
-// a queue, and are dropped if it is full. The limit does not apply to packets that it receives:
-// their queue would be at the other end of the link, on the host itself.
+// Slow is a fault that limits the sending bandwidth of a member until it is healed. Packets wait in
+// a queue, and are dropped if the queue is full. Received packets are not limited, because their
+// queue would have to be at the other end of the link, which is on the host itself.
 type Slow struct {
 	Member string
 

@@ -16,16 +16,16 @@ const (
 // in memory.
 type content struct {
 	size int64 // as programs see it
-	// The backing file is valid up to here. A truncation that is not synced has removed the rest.
+	// The backing file is valid up to this offset. An unsynced truncation has removed the rest.
 	backingSize int64
 	blocks      map[int64][]byte // whole blocks that differ from the backing file
 	pending     []change         // unsynced changes, oldest first
 	dropped     int64            // number of changes removed from pending so far
-	forgot      bool             // a failed fsync removed changes from pending: only blocks have them
+	forgot      bool             // a failed fsync removed changes from pending, so they exist only in blocks
 	backing     *os.File         // opened with the file; stays valid after the file is removed
 }
 
-// change is a write of bytes at offset, or, without bytes, a new size.
+// change is a write of bytes at offset. If bytes is nil, it is a change of the file size instead.
 type change struct {
 	offset int64
 	bytes  []byte
@@ -39,8 +39,8 @@ func (c *content) release() {
 	c.backing, c.blocks, c.pending = nil, nil, nil
 }
 
-// openBacking opens the backing file of n, and creates it for a new file. Call it before n can lose
-// its name.
+// openBacking opens the backing file of n, and creates it for a new file. It must be called before
+// the name of n can be removed, because the backing file cannot be opened afterwards.
 func (v *volume) openBacking(n *inode) error {
 	if n.file.backing != nil {
 		return nil

@@ -11,7 +11,8 @@ import (
 func (v *volume) powerOff(p Plan, seed uint64) {
 	if p.MidFsync > 0 {
 		v.mu.Lock()
-		// bbolt syncs twice for a commit. The power cut can hit either one.
+		// Cut the power in one of the next four fsyncs, because a commit can consist of several
+		// fsyncs (two in bbolt), and the cut should be able to hit each of them.
 		v.fsyncsUntilCut = 1 + rand.New(rand.NewPCG(seed, 1)).IntN(4)
 		v.mu.Unlock()
 		select {

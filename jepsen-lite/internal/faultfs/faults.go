@@ -11,11 +11,11 @@ type Faults struct {
 	FailReads  bool
 	FailWrites bool // writes return EIO
 	FailFsyncs bool // fsyncs return EIO, and the data stays unsynced
-	// With FailFsyncs: the cache marks the data as written, as Linux does, so a later fsync does
-	// not write it.
+	// ForgetOnEIO makes an fsync that fails because of FailFsyncs mark the data as written, as
+	// Linux does. A later fsync then does not write the data.
 	ForgetOnEIO bool
-	// Writes that need more space than was used when this was set return ENOSPC. Removing files
-	// frees space.
+	// Full limits the disk to the space that was in use when Full was set. Writes that need more
+	// space return ENOSPC. Removing files frees space.
 	Full bool
 	// With Full: overwriting existing data needs space too, as on btrfs and ZFS.
 	CopyOnWrite bool
@@ -31,8 +31,8 @@ type Counters struct {
 	Stalled int64 // fsyncs that waited because of StallFsync
 	Lied    int64 // fsyncs with unsynced data that LyingFsync skipped
 
-	ReadErrors, WriteErrors, FsyncErrors int64 // EIO given
-	NoSpace                              int64 // ENOSPC given
+	ReadErrors, WriteErrors, FsyncErrors int64 // calls that returned EIO
+	NoSpace                              int64 // calls that returned ENOSPC
 	Forgotten                            int64 // writes that were lost because of ForgetOnEIO
 
 	Lost Loss // by power cuts
@@ -82,15 +82,17 @@ func (c Counters) plus(o Counters, sign int64) Counters {
 type Plan struct {
 	KeepAll  float64 // chance that all changes survive
 	KeepNone float64 // chance that none survives
-	Subset   float64 // otherwise: chance of a random subset instead of the first changes
-	// Chance that a surviving write that is the last one, or in a subset, is only partly written.
+	Subset   float64 // in the remaining cases, the chance that a random subset survives instead of a prefix
+	// Torn is the chance that a surviving write is only partly written. It applies to the last
+	// write of a surviving prefix, and to each write of a surviving subset.
 	Torn float64
-	// The first unsynced changes of names can survive too, in their order.
+	// Names lets a prefix of the unsynced changes of names (create, rename, remove) survive too.
 	Names bool
 
-	// MidFsync, if not 0, is how long to wait for an fsync, to cut the power in the middle of one
-	// of the next few that have data to write. A program that syncs often has almost no unsynced
-	// data at a random moment. 0: cut at once.
+	// MidFsync, if not 0, delays the power cut so that it happens in the middle of one of the next
+	// few fsyncs that have data to write. If that fsync does not come within MidFsync, the power is
+	// cut anyway. This matters because a program that syncs often has almost no unsynced data at a
+	// random moment. If MidFsync is 0, the power is cut at once.
 	MidFsync time.Duration
 }
 

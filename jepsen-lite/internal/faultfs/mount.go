@@ -189,7 +189,7 @@ type request struct {
 
 type answer struct {
 	Error      string `json:",omitempty"`
-	Impossible bool   `json:",omitempty"` // not on this host or by this user
+	Impossible bool   `json:",omitempty"` // this host or user cannot mount file systems
 	Counters   Counters
 	Loss       Loss
 }

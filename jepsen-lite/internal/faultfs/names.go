@@ -41,7 +41,8 @@ func (v *volume) create(parent *inode, name string, directory bool, perm, uid, g
 		if err := os.Mkdir(v.place(n), os.FileMode(perm).Perm()); err != nil {
 			return nil, err
 		}
-		// This fails if we are not root. Then all files belong to us.
+		// Chown fails if this process is not root. That is harmless, because all files then belong
+		// to the same user.
 		_ = os.Chown(v.place(n), int(uid), int(gid))
 	} else if err := v.openBacking(n); err != nil {
 		return nil, err
@@ -156,18 +157,18 @@ func (v *volume) makeNamesDurable(due func(nameChange) bool) error {
 	return errors.Join(errs...)
 }
 
-// apply makes a change of names in the backing directory. A directory that was not durable yet gets
-// its durable name together with its content.
+// apply carries out a change of names in the backing directory. If the change gives a new directory
+// its first durable name, the directory is moved there together with its content.
 func (v *volume) apply(c nameChange) error {
 	old := v.place(c.node)
 	if c.newDir == nil || c.newDir.isForgotten() {
 		c.node.forget()
-		return os.RemoveAll(old) // of a directory, names whose removal is not durable go along
+		return os.RemoveAll(old) // for a directory, this also removes entries whose own removal is not durable yet
 	}
 	c.node.durableDirectory, c.node.durableName = c.newDir, c.newName
 	if c.replaced != nil {
 		c.replaced.forget()
-		if err := os.RemoveAll(v.place(c.node)); err != nil { // for the same reason
+		if err := os.RemoveAll(v.place(c.node)); err != nil { // a replaced directory may still have entries whose removal is not durable yet
 			return err
 		}
 	}

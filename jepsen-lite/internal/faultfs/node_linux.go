@@ -34,8 +34,8 @@ var (
 	_ fs.NodeStatfser  = (*node)(nil)
 )
 
-// do executes a call of a program. Without power, the call never returns, and only ends with its
-// process.
+// do executes a file system call of a program. If the power is off, the call blocks until the
+// calling process is killed.
 func (f *node) do(ctx context.Context, call func() error) syscall.Errno {
 	if !f.v.powered() {
 		waitFor(ctx)(nil, nil)

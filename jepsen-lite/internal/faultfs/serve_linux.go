@@ -45,7 +45,8 @@ func serve(p pipes) error {
 	}
 	s, err := mount(first)
 	if err != nil {
-		// fusermount3 does not report the reason.
+		// Without root the mount uses fusermount3, which does not report why it failed. Treat any
+		// such failure as a sign that this user cannot mount.
 		return out.Encode(answer{Error: err.Error(), Impossible: errors.Is(err, syscall.EPERM) || os.Geteuid() != 0})
 	}
 	defer detach(s.at)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// waiter blocks a call of a program until time delivers a value (nil: never) or until is closed. It
-// returns false if the program is being killed.
+// waiter blocks a file system call until the channel time delivers a value or the channel until is
+// closed. Either channel may be nil. It returns false if the calling program is being killed.
 type waiter func(time <-chan time.Time, until <-chan struct{}) bool
 
 // fsync makes everything durable that was unsynced in a file or directory when the call began.
@@ -100,8 +100,8 @@ func (v *volume) makeDurable(n *inode, changes int64, names uint64) error {
 	return v.flush(n, n.file.due(changes))
 }
 
-// due returns how many pending changes there are up to the one with the given number. Numbers count
-// from the creation of the file.
+// due returns how many of the file's first changes are still pending. changes is the number of
+// changes to consider, counted from the creation of the file.
 func (c *content) due(changes int64) int { return int(max(0, changes-c.dropped)) }
 
 // hasPendingNames reports whether the directory has names that are not durable.

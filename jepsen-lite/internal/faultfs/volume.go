@@ -33,7 +33,8 @@ type volume struct {
 	counters    Counters
 	released    chan struct{} // closed when a stall ends
 	off         chan struct{} // closed when the power goes
-	// The power is cut in the middle of this fsync, counted from now. 0: independently of fsyncs.
+	// fsyncsUntilCut counts down the fsyncs that have data to write. The power is cut in the middle
+	// of the fsync that brings it to zero. 0 means that no such cut is planned.
 	fsyncsUntilCut int
 }
 

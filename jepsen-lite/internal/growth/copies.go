@@ -10,24 +10,25 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
-// copies watches which replicas are made while replicas move between nodes.
+// copies measures how much data is copied while replicas move between nodes.
 type copies struct {
 	cluster *cluster.Cluster
-	// counted is how many copies each replica has received, by shard and Raft id. One that was made
-	// has at least one: a small shard is copied by its log, without a snapshot.
+	// counted is how many copies of its shard each replica has received, by shard and Raft id. A
+	// new replica counts as at least one copy even if it loaded no snapshot, because a small shard
+	// is copied through its log.
 	counted  map[string]int
-	bytes    int64 // of all copies, when they were counted
-	replicas int   // that were made
-	repeated int   // further snapshots that replicas have loaded
+	bytes    int64 // total size of the copies, each measured when it was counted
+	replicas int   // number of new replicas
+	repeated int   // snapshots that replicas loaded beyond the one copy that a new replica needs
 	now      wire.ClusterStatus
 }
 
-// newCopies returns copies that know the replicas that exist.
+// newCopies starts a measurement. The replicas that already exist do not count as copies.
 func newCopies(ctx context.Context, c *cluster.Cluster) (*copies, error) {
 	s := &copies{cluster: c, counted: map[string]int{}}
 	err := s.look(ctx)
 	for id := range s.counted {
-		s.counted[id] = 0 // it was no copy
+		s.counted[id] = 0 // the replica existed before the measurement
 	}
 	if err == nil {
 		err = s.countSnapshots(ctx)
@@ -38,7 +39,8 @@ func newCopies(ctx context.Context, c *cluster.Cluster) (*copies, error) {
 
 func replicaKey(r *wire.NodeStatus) string { return fmt.Sprintf("%d %s", r.Shard, r.ReplicaID) }
 
-// look asks for the replicas that exist now.
+// look fetches the status of the cluster, and counts each replica that it has not seen before as
+// one copy.
 func (s *copies) look(ctx context.Context) (err error) {
 	if s.now, err = s.cluster.Nodes[0].ClusterStatus(ctx); err != nil {
 		return err
@@ -89,13 +91,15 @@ func sizeOf(shard wire.ShardStatus) (most int64) {
 	return most
 }
 
-// untilSettled waits until that many nodes have replicas, and no replica is left to be moved.
+// untilSettled waits until the given number of nodes have replicas and no replica remains to be
+// moved.
 func (s *copies) untilSettled(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	return cluster.WaitFor(ctx, fmt.Sprintf("replicas on %d nodes", nodes), func(ctx context.Context) error {
-		// The plan first: the last move may begin between the two requests, and only the status
-		// shows it then.
+		// Fetch the plan before the status. The last move may begin between the two requests. In
+		// the opposite order, the status would not show that move yet and the plan would no longer
+		// show it.
 		plan, err := s.cluster.Nodes[0].Plan(ctx)
 		if err := errors.Join(err, s.look(ctx)); err != nil {
 			return err
@@ -137,8 +141,9 @@ func (s *copies) bytesOn(node string) (sum int64) {
 	return sum
 }
 
-// leastToSpread returns how many bytes new nodes need so that all nodes have equally many: their
-// part of all replicas.
+// leastToSpread returns the minimum number of bytes that must be copied to the new nodes so that
+// all nodes hold the same amount. This is the new nodes' fraction of the total size of all
+// replicas.
 func (s *copies) leastToSpread(newNodes int) int64 {
 	var all int64
 	for _, shard := range s.now.Shards {

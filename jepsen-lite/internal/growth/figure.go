@@ -6,20 +6,21 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// Figure is one number of a measurement, beside its bar.
+// Figure is one measured value together with its target, which is called the bar.
 type Figure struct {
 	Name    string  `json:"name"`
 	Value   float64 `json:"value"`
 	Unit    string  `json:"unit,omitempty"`
 	Bar     float64 `json:"bar"`
-	AtLeast bool    `json:"at_least,omitempty"` // Bar is the least good value; else the largest
-	// Correctness: a value above the bar is a wrong reply or another broken promise.
+	AtLeast bool    `json:"at_least,omitempty"` // Bar is the lowest acceptable value; otherwise it is the highest
+	// Correctness is set if missing the bar means a wrong reply or another broken guarantee, and
+	// not just poor performance.
 	Correctness bool `json:"correctness,omitempty"`
 	// Note says what the number should be compared with, or why it is bad.
 	Note string `json:"note,omitempty"`
 }
 
-// Reached reports whether the value is as good as the bar.
+// Reached reports whether the value meets its target.
 func (f Figure) Reached() bool {
 	if f.AtLeast {
 		return f.Value >= f.Bar

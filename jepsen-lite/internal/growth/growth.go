@@ -16,15 +16,16 @@ import (
 // Config of the measurements. All fields except Previous and Say are needed.
 type Config struct {
 	Program string // kvorum
-	// Previous is the kvorum of the release before, for the measurement "upgrade".
+	// Previous is the kvorum binary of the previous release, for the measurement "upgrade".
 	Previous string
 	Out      string // an existing directory for data and logs
-	Keys     int    // stored in each of the first shards before anything changes
-	Clients  int    // that write and read beside the changes
-	// ManyClients only put, for the comparison of many shards with one.
+	Keys     int    // number of keys stored in each initial shard before the change
+	Clients  int    // number of clients that write and read during the change
+	// ManyClients is the number of clients in the comparison of many shards with one shard. These
+	// clients only put.
 	ManyClients int
-	// Baseline is how long clients work before and after a change, for comparison, and how long a
-	// cluster is watched where nothing changes.
+	// Baseline is how long clients work before and after a change, to get figures for comparison.
+	// Measurements without a change use it as their observation period.
 	Baseline time.Duration
 	Runs     int // of each measurement
 	Say      func(format string, args ...any)
@@ -57,9 +58,11 @@ type run struct {
 	Config
 	directory string
 	figures   []Figure
-	// upgrades: nodes begin with the previous program, and clients use more kinds of requests.
+	// If upgrades is set, the nodes start with the previous release, and clients use more kinds of
+	// requests.
 	upgrades bool
-	// restarts: nodes restart in turn. docs/operate.md promises that no operation fails then.
+	// restarts is set if the nodes restart one after another. A failed operation is then a
+	// violation, because docs/operate.md promises that none fails.
 	restarts bool
 }
 
@@ -86,7 +89,8 @@ func (m Measurement) Measure(ctx context.Context, c Config) (worst []Figure, err
 	return worst, nil
 }
 
-// runInTime ends a run whose nodes never answer, also in steps without a limit of their own.
+// runInTime runs the measurement under an overall timeout, so that it ends even if the nodes never
+// answer during a step that has no timeout of its own.
 func (m Measurement) runInTime(ctx context.Context, r *run) error {
 	limit := 2*startTimeout + 10*r.Baseline + time.Duration(r.Keys)*time.Millisecond
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run has not ended within %s", limit))
@@ -133,7 +137,8 @@ func (r *run) start(ctx context.Context, directory string, shards, nodes int) (*
 	return c, nil
 }
 
-// waitWhole waits until the cluster has that many shards with three replicas each.
+// waitWhole waits until the cluster has the given number of shards, each with a leader and three
+// ready replicas.
 func waitWhole(ctx context.Context, n *cluster.Node, shards int) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

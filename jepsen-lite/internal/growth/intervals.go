@@ -12,13 +12,13 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// span is a part of a run, on the clock of its history.
+// span is a time interval within a run. It uses the same clock as the run's history.
 type span struct{ from, to int64 }
 
 func (s span) has(at int64) bool { return at >= s.from && at <= s.to }
 
-// longestPause returns the longest time within the span in which no write to one of the slots was
-// acknowledged, and that slot. A slot is known by the last byte of its keys.
+// longestPause returns the longest interval within the span in which one of the slots had no
+// acknowledged write, and that slot. The slot of a key is its last byte.
 func longestPause(operations []lin.Operation, slots []byte, in span) (longest time.Duration, slot byte) {
 	times := map[byte][]int64{}
 	for _, s := range slots {
@@ -48,8 +48,9 @@ func isAcknowledgedWrite(o *lin.Operation) bool {
 	return o.Outcome == lin.Applied && o.Kind != lin.Get && o.Kind != lin.List
 }
 
-// handovers returns, in ascending order, how long one of the slots took no writes before a new
-// shard acknowledged the first one for it.
+// handovers returns the write pauses caused by moving the slots to new shards, in ascending order.
+// Each pause is the time between the first write to a slot that a new shard acknowledged and the
+// previous acknowledged write to that slot.
 func handovers(operations []lin.Operation, slots []byte) (pauses []time.Duration) {
 	writes := map[byte][]*lin.Operation{}
 	for i := range operations {
@@ -73,8 +74,8 @@ func handovers(operations []lin.Operation, slots []byte) (pauses []time.Duration
 	return pauses
 }
 
-// slowest returns the operation that took longest among those that overlap the span. One of unknown
-// outcome has no end, and does not count.
+// slowest returns the operation that took longest among those that overlap the span. Operations
+// with an unknown outcome have no return time and are ignored.
 func slowest(operations []lin.Operation, in span) (longest time.Duration, which *lin.Operation) {
 	for i := range operations {
 		o := &operations[i]
@@ -105,8 +106,9 @@ type changeUnderLoad struct {
 	before, during, after span
 }
 
-// underLoad starts a cluster of three nodes, and changes it while clients work. It adds how many
-// keys have wrong operations. With probes, writes to each slot can be told apart: see startLoad.
+// underLoad starts a cluster of three nodes, and calls change while clients work. It adds a figure
+// with the number of keys that have wrong operations. If probes is set, additional clients write at
+// a fixed interval, so that the write pauses of each slot can be measured (see startLoad).
 func (r *run) underLoad(ctx context.Context, shards int, probes bool, change func(*cluster.Cluster) error) (changeUnderLoad, error) {
 	var u changeUnderLoad
 	c, err := r.start(ctx, "data", shards, 3)
@@ -127,7 +129,7 @@ func (r *run) underLoad(ctx context.Context, shards int, probes bool, change fun
 		return u, err
 	}
 	u.during = span{u.before.to, l.Now()}
-	if probes { // shows which pauses the changed cluster has anyway
+	if probes { // measure the pauses that the changed cluster has even when nothing is changing
 		if err := cluster.Sleep(ctx, r.Baseline); err != nil {
 			return u, err
 		}
@@ -139,7 +141,8 @@ func (r *run) underLoad(ctx context.Context, shards int, probes bool, change fun
 	return u, err
 }
 
-// addWaits adds how long the slowest operation took during a change, and how many got no answer.
+// addWaits adds two figures: how long the slowest operation took during the change, and how many
+// operations got no answer.
 func (r *run) addWaits(u changeUnderLoad) {
 	before, _ := slowest(u.operations, u.before)
 	during, which := slowest(u.operations, u.during)

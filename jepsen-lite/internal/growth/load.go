@@ -17,8 +17,9 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// load is the clients of a run. Those with mixed operations use new keys in each episode, because
-// the search for a linearization is slow for long histories of one key.
+// load runs the clients of a measurement. The clients with mixed operations work in episodes of a
+// few seconds, and use new keys in each episode, because the search for a linearization is slow if
+// one key has a long history.
 type load struct {
 	*trial.Recorder
 	run       *run
@@ -26,13 +27,13 @@ type load struct {
 	stop      context.CancelFunc
 	working   sync.WaitGroup
 
-	// below: owned by the clients until they have ended
+	// The fields below belong to the client goroutines until these have ended.
 	keys     []string
 	next     int          // number of the next client; each number is used once in a history
 	failures atomic.Int64 // failures, and replies that no correct client should get
 	err      error
-	broken   atomic.Int64 // promises to applications
-	unproved error        // why the applications have not checked their promises
+	broken   atomic.Int64 // number of broken guarantees that the applications found
+	unproved error        // set if the checks of the applications were inconclusive
 }
 
 const (
@@ -44,11 +45,12 @@ const (
 	clientsOfProbe   = 4
 )
 
-// probedSlots are the last bytes of the keys that probes write. With 12 shards each has two.
+// probedSlots returns the slots to which the probes write. With 12 shards, each shard owns two of
+// them.
 func probedSlots() []byte { return []byte("abcdefghijklmnopqrstuvwx") }
 
-// startLoad starts clients. With probes, others write to each of the probed slots every 50 ms, each
-// through one node.
+// startLoad starts the clients. If probes is set, it also starts clients that write to each of the
+// probed slots every 50 ms. Each of these clients sends its requests to a single node.
 func (r *run) startLoad(ctx context.Context, c *cluster.Cluster, probes bool) *load {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{Recorder: trial.NewRecorder(), run: r, endpoints: c.Endpoints(), stop: cancel}
@@ -121,10 +123,10 @@ func (l *load) episode(ctx context.Context, number int) error {
 	return workload.Run(ctx, config, l)
 }
 
-// maxLoggedFailures limits how many failures of a run are told one by one.
+// maxLoggedFailures limits how many failures of a run are logged.
 const maxLoggedFailures = 5
 
-// unexpected tells why operations failed.
+// unexpected counts a failed operation and logs its error.
 func (l *load) unexpected(err error) {
 	if l.failures.Add(1) <= maxLoggedFailures {
 		l.run.Say("at %.1f s: %v", time.Duration(l.Now()).Seconds(), err)
@@ -134,9 +136,9 @@ func (l *load) unexpected(err error) {
 // checkTimeout limits the check of a history.
 const checkTimeout = 5 * time.Minute
 
-// end stops the clients, reads every key at every node that runs, and checks the history and the
-// keys that were stored before. wrong is how many keys have a history that is not linearizable, or
-// were lost or changed.
+// end stops the clients, reads every key at every running node, and checks both the history and the
+// keys that were stored before the change. wrong counts the keys whose history is not linearizable,
+// the stored keys that were lost or changed, and the broken guarantees that the applications found.
 func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Operation, wrong Figure, err error) {
 	l.stop()
 	if err := cluster.Await(ctx, func() error { l.working.Wait(); return nil }); err != nil {

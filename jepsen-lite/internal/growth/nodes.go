@@ -29,8 +29,8 @@ func addAndDrainNodes(ctx context.Context, r *run) error {
 	return nil
 }
 
-// changeNodes adds three nodes, then drains and removes them. copied is how much was copied to
-// nodes, in percent of the least that leads to an even placement.
+// changeNodes adds three nodes, then drains and removes them. copied is the amount of data that was
+// copied between nodes, as a percentage of the minimum that an even placement requires.
 func (r *run) changeNodes(ctx context.Context, c *cluster.Cluster) (copied Figure, err error) {
 	seen, err := newCopies(ctx, c)
 	if err != nil {

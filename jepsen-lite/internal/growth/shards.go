@@ -16,8 +16,9 @@ import (
 
 const manyShards = 12
 
-// compareShards measures puts per second with one shard and with many, in turn. Both clusters run
-// all the time, so that whatever else the host does meets both.
+// compareShards measures the puts per second of a cluster with one shard and of a cluster with
+// many. The load alternates between the two clusters, and both keep running, so that other activity
+// on the host affects both alike.
 func compareShards(ctx context.Context, r *run) error {
 	one, many, err := r.startBoth(ctx)
 	if err != nil {
@@ -94,7 +95,7 @@ func compareIdle(ctx context.Context, r *run) error {
 	}
 	defer one.Close()
 	defer many.Close()
-	if err := cluster.Sleep(ctx, r.Baseline); err != nil { // what belongs to the start is over
+	if err := cluster.Sleep(ctx, r.Baseline); err != nil { // let the start-up work finish
 		return err
 	}
 	start := time.Now()

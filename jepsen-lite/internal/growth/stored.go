@@ -31,7 +31,7 @@ func storedKey(number int) string {
 
 func storedValue(key string) string { return key + strings.Repeat("v", valueBytes-len(key)) }
 
-// storedKeys is the number of keys that give each of the first shards of a cluster Keys keys.
+// storedKeys returns the total number of keys to store: Keys for each initial shard of the cluster.
 func (r *run) storedKeys(c *cluster.Cluster) int { return r.Keys * int(c.Shards()) }
 
 // store stores Keys keys for each of the first shards.
@@ -70,8 +70,9 @@ func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, a
 	}
 }
 
-// storeBatch repeats a batch whose outcome is unknown: each key has only one value, and a busy
-// host may cost a leader its role.
+// storeBatch stores a batch, and retries if any of its operations was not applied, because a leader
+// can lose its leadership on a busy host. Retrying is safe because each key is always written with
+// the same value.
 func storeBatch(ctx context.Context, kv *client.Client, batch []wire.BatchOperation) (err error) {
 	const attempts = 3
 	for range attempts {

@@ -11,8 +11,9 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
-// upgradeAll replaces the previous program on one node after another, as docs/operate.md says. Then
-// a shard splits, to show that the data of the previous program is good for more than a start.
+// upgradeAll upgrades the nodes one after another, as docs/operate.md describes. Then it splits a
+// shard, to show that the new release can not only start from the data of the previous release but
+// also work with it.
 func upgradeAll(ctx context.Context, r *run) error {
 	r.upgrades, r.restarts = true, true
 	u, err := r.underLoad(ctx, firstShards, false, func(c *cluster.Cluster) error {
@@ -64,7 +65,8 @@ func (r *run) upgrade(ctx context.Context, n *cluster.Node) error {
 	return nil
 }
 
-// waitMayStop waits as 'kvorum cluster upgrade-check' does, and returns the version of the node.
+// waitMayStop waits until the node can be stopped safely, as 'kvorum cluster upgrade-check' decides
+// it, and returns the version of the node.
 func waitMayStop(ctx context.Context, n *cluster.Node) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -86,8 +88,9 @@ func waitMayStop(ctx context.Context, n *cluster.Node) (version string, err erro
 	return version, err
 }
 
-// leadInTurn lets each node lead each shard for a while. So each program gets log entries and
-// forwarded requests from the other one, and each directs the cluster.
+// leadInTurn lets each node lead each shard for a while. As a result, the old and the new release
+// each get log entries and forwarded requests from the other, and each manages the cluster as the
+// leader of shard 0.
 func (r *run) leadInTurn(ctx context.Context, c *cluster.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout+r.Baseline)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/faultfs"
 )
 
-// Disk is the disk of a node's data, if it supports faults.
+// Disk is the fault-injecting disk that holds a node's data.
 type Disk interface {
 	Set(faultfs.Faults) error
 	Counters() (faultfs.Counters, error)
@@ -73,8 +73,9 @@ func allOfShard(ctx context.Context, t *Target, b Injection) ([]Node, error) {
 	return append([]Node{leader}, others...), err
 }
 
-// diskFault activates faults until they are healed. The proof is the number of affected calls. Only
-// failing reads may end a node, because it maps pages of its files. Such a node is started again.
+// diskFault returns an Inject function that activates the disk faults f until they are healed. The
+// proof is the number of affected calls. Only FailReads is allowed to make the node exit, because a
+// failed read of a memory-mapped file is fatal. In that case the node is restarted.
 func diskFault(choose victimChooser, f faultfs.Faults) func(context.Context, *Target, Injection) (*Fault, error) {
 	return func(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		victims, err := choose(ctx, t, b)
@@ -87,8 +88,9 @@ func diskFault(choose victimChooser, f faultfs.Faults) func(context.Context, *Ta
 			return nil, err
 		}
 		if err = disk.Set(f); err == nil && f.FailReads {
-			// A running node seldom reads its disk, but it must to store a new term. It may end
-			// before it replies.
+			// A running node seldom reads its disk, but it has to read in order to store a new
+			// term, so force an election. Ignore the error, because the node may exit before it
+			// replies.
 			_ = t.TransferLeader(ctx, b.Shard)
 		}
 		return &Fault{Victims: ids(victims), Heal: func(ctx context.Context) (string, error) {
@@ -135,8 +137,8 @@ func countersText(c faultfs.Counters) string {
 	return strings.Join(all, ", ")
 }
 
-// cutsAtMost limits how often a power cut is repeated because it destroyed nothing. This happens if
-// all data was synced at that moment.
+// cutsAtMost limits how often powerCut repeats a power cut that destroyed nothing. A cut destroys
+// nothing if all data happened to be synced.
 const cutsAtMost = 5
 
 // powerCut cuts the power of all victims at the same moment. It repeats this until data was lost.

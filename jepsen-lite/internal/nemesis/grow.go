@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// grows are changes of a cluster that it must survive like faults. Other faults may happen while a
-// shard splits.
+// grows returns the nemeses that change the layout of the cluster. The cluster must survive these
+// changes just like faults. Other faults may be active while a shard splits.
 func grows() []Nemesis {
 	return []Nemesis{
 		{Name: "grow-split", Family: "grow", Does: "a shard is split in two, also while other faults last", Scope: Layout, Lasts: 2 * time.Second, Inject: splitShard},
@@ -36,12 +36,13 @@ type Grower interface {
 	Moving(ctx context.Context) (proof string, err error)
 	// HasReplicas waits until a node has a replica that is ready.
 	HasReplicas(ctx context.Context, node string) error
-	// Routed waits until HAProxy sends the writes of each shard to its leader, and says so. The
-	// proof is empty if the target does not check this.
+	// Routed waits until HAProxy sends the writes of each shard to its leader, and returns a proof
+	// of that. The proof is empty if the target does not check this.
 	Routed(ctx context.Context) (proof string, err error)
 }
 
-// waitSettled waits until the cluster is whole after a change, and HAProxy has followed it.
+// waitSettled waits until all shards have their replicas after a change, and HAProxy routes
+// according to the new layout.
 func waitSettled(ctx context.Context, g Grower) (proof string, err error) {
 	if err := g.Whole(ctx); err != nil {
 		return "", err
@@ -77,8 +78,8 @@ func loseDisk(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	return s, t.Grower.Wipe(ctx, victim.ID())
 }
 
-// removeAndAdd takes a node out of the cluster and adds it as a new one. So the other nemeses find
-// the same nodes afterwards, with the same addresses and disks.
+// removeAndAdd removes a node from the cluster and adds it again with an empty disk. Reusing the
+// node means that later nemeses find the same nodes, with the same addresses and disks.
 func removeAndAdd(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	if err := t.Grower.Whole(ctx); err != nil {
 		return nil, err
@@ -110,7 +111,8 @@ func removeAndAdd(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	}}, err
 }
 
-// removeUnderFault drains and removes a node. A fault comes in between, and is healed.
+// removeUnderFault drains and removes a node. While the replicas move, it injects another fault and
+// heals it.
 func removeUnderFault(ctx context.Context, t *Target, b Injection, node Node) (victims []string, proof string, err error) {
 	if err := t.Grower.Drain(ctx, node.ID()); err != nil {
 		return nil, "", errors.Join(ErrBroken, err)
@@ -131,8 +133,9 @@ func removeUnderFault(ctx context.Context, t *Target, b Injection, node Node) (v
 	return fault.Victims, fault.Proof, errors.Join(injecting, err)
 }
 
-// disturbMove waits until a replica moves. Then it kills or pauses the node that comes or goes, the
-// leader of shard 0, which directs the move, or the leader of the fault's shard.
+// disturbMove waits until a replica is being moved. Then it kills or pauses one of three nodes,
+// chosen at random: the node that is joining or leaving, the leader of shard 0 (which directs the
+// move), or the leader of the fault's shard.
 func disturbMove(ctx context.Context, t *Target, b Injection, node Node) (*Fault, error) {
 	moving, err := t.Grower.Moving(ctx)
 	if err != nil {

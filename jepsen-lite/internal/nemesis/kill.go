@@ -46,7 +46,8 @@ func kills() []Nemesis {
 	}
 }
 
-// kill kills all selected nodes at the same time, and starts them again when it is healed.
+// kill returns an Inject function that kills all selected nodes at the same time. Healing the fault
+// starts them again.
 func kill(choose victimChooser) func(context.Context, *Target, Injection) (*Fault, error) {
 	return func(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		victims, err := choose(ctx, t, b)

@@ -8,20 +8,21 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
-// Leases makes leaders that do not step down in time, as with a clock that is much too slow.
+// Leases creates leaders that do not step down in time, like a leader whose clock is much too slow.
 type Leases interface {
-	// Extend gives the next process of a node a leader lease that is longer than a fault.
+	// Extend makes the node use, after its next start, a leader lease that is longer than a fault
+	// lasts.
 	Extend(node string)
-	// Transfer returns when the node leads the shard.
+	// Transfer makes the node the leader of the shard, and returns when it leads.
 	Transfer(ctx context.Context, node string, shard int) error
-	// Successor waits until another node leads the shard, and returns its id. It is an error if the
-	// given node no longer says that it leads, too.
+	// Successor waits until another node leads the shard, and returns the id of that node. It
+	// returns an error unless the given node also still claims to be the leader.
 	Successor(ctx context.Context, node string, shard int) (string, error)
 }
 
-// cutWithLongLease gives a shard two nodes that say that they lead. The old one must answer no
-// linearizable read. A plain partition does not test that, because a leader steps down before the
-// others have elected a new one.
+// cutWithLongLease makes two nodes claim the leadership of a shard at the same time, to test that
+// the old leader answers no linearizable read. A plain partition does not test this, because the
+// old leader steps down before the other nodes have elected a new one.
 func cutWithLongLease(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	_, followers, err := t.leaderAndOthers(ctx, b)
 	if err != nil {

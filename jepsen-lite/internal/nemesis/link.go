@@ -12,7 +12,7 @@ import (
 // Strength of the link faults.
 const (
 	lostPerMill  = 300
-	slowKilobits = 128 // of a node, in each direction: some hundred small messages a second fill it
+	slowKilobits = 128 // bandwidth of a node in each direction; a few hundred small messages a second saturate it
 )
 
 func links() []Nemesis {

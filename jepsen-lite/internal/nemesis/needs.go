@@ -51,9 +51,9 @@ type Environment struct {
 	Containers   bool // not processes
 	ThroughProxy bool // the clients go through HAProxy
 	Nodes        int  // 0: not known yet
-	// Rules checks whether network rules can be written for containers. It may create what is
-	// necessary for that. It is only called if a selected nemesis needs it. nil:
-	// dockernet.Possible, which creates nothing.
+	// Rules checks whether network rules can be written for containers, and may build the image
+	// that this needs. It is only called if a selected nemesis needs such rules. If Rules is nil,
+	// dockernet.Possible is used, which builds nothing.
 	Rules func() error
 }
 
@@ -132,9 +132,10 @@ func (p Environment) tooSmallFor(n Nemesis) string {
 	return ""
 }
 
-// Select parses the user's selection: "none", or names and families separated by commas, or "all"
-// or "single". The last two leave out nemeses that are not possible here. If the user named such a
-// nemesis, Select returns an error.
+// Select returns the nemeses that the user selected. list is "none", "all", "single", or a
+// comma-separated list of names and families. With "all" and "single", nemeses that are not
+// possible here are returned in leftOut, with the reason. If the user asked for such a nemesis
+// explicitly, Select returns an error.
 func (p Environment) Select(list string) (chosen []Nemesis, leftOut map[string]string, err error) {
 	leftOut = map[string]string{}
 	if list == "none" {

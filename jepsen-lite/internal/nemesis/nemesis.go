@@ -1,8 +1,8 @@
-// Package nemesis injects faults into real clusters. A Nemesis is one kind of fault: it knows how
-// to inject it and how to heal it. It also gives proof that the fault took effect, because a run
-// without an effective fault proves nothing. A Schedule, drawn from a seed, says which fault is
-// injected when. A Target is the cluster, made of handles for processes or containers; nemeses
-// whose handle is missing are refused before the start.
+// Package nemesis injects faults into real clusters. A Nemesis is one kind of fault, and knows how
+// to inject and heal it. A Nemesis also returns a proof that the fault took effect, because a run
+// whose faults had no effect shows nothing. A Schedule, generated from a seed, says which fault is
+// injected when. A Target represents the cluster as handles for its processes or containers.
+// Nemeses that need something that the target lacks are refused before the run starts.
 package nemesis
 
 import (
@@ -20,29 +20,32 @@ type Nemesis struct {
 	Needs  []Requirement
 	// Nodes is the minimum number of nodes.
 	Nodes int
-	// Beyond is set if Raft does not promise to survive the fault, and says why. Such a nemesis is
-	// never part of "all", because a violation would not be a bug of the program.
+	// Beyond is set if Raft does not promise to survive the fault, and gives the reason. Such a
+	// nemesis is never part of "all", because a violation that it causes would not be a bug in
+	// kvorum.
 	Beyond string
 	// Scope is the part of the cluster in which no other fault may be active at the same time.
 	Scope Scope
 	// NoShard is set if the fault does not belong to a shard.
 	NoShard bool
-	// Single lists the roles of the victim for the table of outages. It is only set for nemeses
-	// that break one part and leave a quorum. The role is Either if the victim has no role.
+	// Single is set only for nemeses that break one part of the cluster and leave a quorum. It
+	// lists the roles of the victim for which the table of outages measures the nemesis. The role
+	// is Either if the victim is not chosen by its role.
 	Single []Role
-	// Lasts is about how long the fault takes in addition to the time for which it is held. The
-	// schedule reserves this time.
+	// Lasts estimates how long it takes to inject the fault and to recover from it, not counting
+	// the time for which the fault is held. The schedule reserves this time.
 	Lasts time.Duration
-	// Inject injects the fault. The fault is then over, or lasts until Heal. If Inject returns no
-	// Fault, nothing is broken any more. If it returns a Fault and an error, the error says which
-	// part failed. The error is an ErrBroken if the cluster did not do what it must.
+	// Inject injects the fault. When it returns, the fault is either over or lasts until Fault.Heal
+	// is called. If Inject returns no Fault, there is nothing to heal. If it returns both a Fault
+	// and an error, the error says which step failed. The error is an ErrBroken if the cluster did
+	// not behave as it must.
 	Inject func(ctx context.Context, t *Target, b Injection) (*Fault, error)
 }
 
 // Injection has the parameters of one fault from the schedule.
 type Injection struct {
-	Shard int           // of the victims, if they belong to one shard
-	Aim   Role          // of the victim, if it can be selected
+	Shard int           // the shard whose replicas are the victims, if the fault targets a shard
+	Aim   Role          // the role that the victim should have, if the nemesis supports a choice
 	For   time.Duration // how long the fault will be held
 	Draw  *rand.Rand    // for random choices, such as that of the victims
 }
@@ -51,7 +54,7 @@ type Injection struct {
 type Fault struct {
 	Victims []string
 	Proof   string // shows that the fault took effect; may be known only after Heal
-	Over    bool   // the fault has ended by itself
+	Over    bool   // the fault had already ended when Inject returned
 	// Heal ends the fault, waits until the victims are ready again, and returns additional proof.
 	// The error is an ErrNoProof if the fault did not take effect. Any other error means that a
 	// part did not recover.

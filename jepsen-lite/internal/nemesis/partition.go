@@ -45,8 +45,9 @@ func partitions() []Nemesis {
 	return all
 }
 
-// singlePartitions returns the roles of the victim if the partition leaves a quorum that all
-// members can reach. With three members, halves isolate one of them.
+// singlePartitions returns the value of Nemesis.Single for a kind of partition: the roles of the
+// victim if the partition is a single fault that leaves a quorum, and otherwise nil. It leaves out
+// "halves", because with three members that is the same as isolating one member.
 func singlePartitions(name string) []Role {
 	switch name {
 	case "leader":
@@ -72,8 +73,8 @@ func partition(p netns.Partition) func(context.Context, *Target, Injection) (*Fa
 		members := ids(t.Nodes)
 		b.Draw.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		if at := slices.Index(members, victim.ID()); b.Aim != Either {
-			// Some kinds of partition use the order of the members. The first one is then at the
-			// end of a cut link.
+			// Some kinds of partition ignore the victim and use the order of the members. They
+			// always cut a link of the first member, so move the victim to the front.
 			members[0], members[at] = members[at], members[0]
 		}
 		links := p.Links(members, victim.ID())
@@ -107,8 +108,9 @@ func cutLinks(ctx context.Context, t *Target, links []netns.Link) (func(context.
 	}, nil
 }
 
-// chooseVictim selects a random node, or one with the role that the schedule names. If the victim
-// need not be the leader, it is the leader in half of the cases, because most bugs affect leaders.
+// chooseVictim selects a node with the role that the schedule names, if it names one. Otherwise it
+// selects the leader if leads is set. If leads is not set, it still selects the leader half of the
+// time, because most bugs affect leaders, and otherwise a random replica.
 func chooseVictim(ctx context.Context, t *Target, b Injection, leads bool) (Node, error) {
 	if b.Aim != Either {
 		return t.victimOfRole(ctx, b)

@@ -19,9 +19,10 @@ func pauses() []Nemesis {
 	}
 }
 
-// newLeaderAloneFor is how long the new leader can accept writes that the old one does not know. It
-// is short because the clients of the old leader soon give up, and the test needs their reads: the
-// old leader might answer them with old data.
+// newLeaderAloneFor is how long the old leader stays paused after a new leader was elected. During
+// this time the new leader accepts writes that the old leader does not know. The time is short
+// because the clients that wait for the old leader soon give up, and the test needs their reads,
+// which the old leader might answer with stale data.
 const newLeaderAloneFor = 100 * time.Millisecond
 
 // pauseBriefly pauses the shard's leader until another node leads, and repeats this for the time of
@@ -107,7 +108,7 @@ func wait(d time.Duration, stop <-chan struct{}) bool {
 const (
 	stoppedFor = 90 * time.Millisecond
 	runsFor    = 10 * time.Millisecond
-	leastStill = 0.6 // minimum share of time that it must be stopped to count as slow
+	leastStill = 0.6 // minimum fraction of the time that the node must be stopped to count as slow
 )
 
 func slowness() []Nemesis {
@@ -117,9 +118,9 @@ func slowness() []Nemesis {
 	}
 }
 
-// slow takes CPU time from its victims until it is healed. It uses the target's Throttle if there
-// is one. Otherwise it pauses and resumes them again and again, and the proof is the share of time
-// for which they were stopped.
+// slow returns an Inject function that takes CPU time from the victims until the fault is healed.
+// It uses the target's Throttle if there is one. Otherwise it pauses and resumes the victims
+// repeatedly, and the proof is the fraction of the time for which they were stopped.
 func slow(choose victimChooser) func(context.Context, *Target, Injection) (*Fault, error) {
 	throttled := networkFault(func(ctx context.Context, t *Target, b Injection) (NetworkFault, []string, error) {
 		victims, err := choose(ctx, t, b)
@@ -154,7 +155,8 @@ func slow(choose victimChooser) func(context.Context, *Target, Injection) (*Faul
 	}
 }
 
-// pauseRepeatedly returns the share of time for which the victims were stopped.
+// pauseRepeatedly pauses and resumes the victims until stop is closed. It returns the fraction of
+// the time for which they were stopped.
 func pauseRepeatedly(victims []Node, stop <-chan struct{}) (float64, error) {
 	ctx := context.Background() // a stopped node must be resumed even after an interrupt
 	var still time.Duration

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
 
-// Schedule lists the faults and their times. It is drawn from a seed, and stored with the result of
-// the run.
+// Schedule lists the faults and their times. It is generated from a seed, and stored with the
+// result of the run.
 type Schedule struct {
 	Seed uint64 `json:"seed"`
 	// How long the clients work. They work somewhat longer if the last fault is not over.
@@ -28,7 +28,7 @@ type PlannedFault struct {
 	Nemesis string           `json:"nemesis"`
 	At      testrun.Duration `json:"at"`
 	For     testrun.Duration `json:"for"`   // between the injection and the healing
-	Shard   int              `json:"shard"` // of the victims; -1: of none in particular
+	Shard   int              `json:"shard"` // the shard of the victims; -1 if the fault targets no shard
 	Aim     Role             `json:"aim,omitempty"`
 	Draw    uint64           `json:"draw"` // seed for random choices, such as the replica
 }
@@ -53,17 +53,17 @@ const (
 	longestHold   = 4 * time.Second
 	shortestPause = 1 * time.Second
 	longestPause  = 3 * time.Second
-	overlapsOneIn = 2 // of the faults that do not collide with the previous one, one in this many begins during it
+	overlapsOneIn = 2 // a fault that does not collide with the previous one overlaps it with a probability of 1/overlapsOneIn
 )
 
-// Draw fills the time d with faults. Every nemesis is used once before one is used again. noTime
-// lists the nemeses for which there was not enough time.
+// Draw generates a schedule of random faults for a run of length d. Every nemesis is used once
+// before any is used again. noTime lists the nemeses that did not fit into the schedule.
 func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule, noTime []string) {
 	s = Schedule{Seed: seed, Time: testrun.Duration(d), Faults: []PlannedFault{}}
 	draw := rand.New(rand.NewPCG(seed, 0x6e656d65736973))
 	drawn := map[string]bool{}
 	var bag []Nemesis
-	at, during, before := firstFaultAt, firstFaultAt, Whole // after the previous fault, in its middle, its scope
+	at, during, before := firstFaultAt, firstFaultAt, Whole // a time after the previous fault, the middle of that fault, and its scope
 	for misses := 0; misses < len(from); {
 		if len(bag) == 0 {
 			bag = append(bag, from...)
@@ -73,7 +73,7 @@ func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule,
 		bag = bag[1:]
 		begin, scope := at, n.Scope
 		if !n.Scope.Collides(before) && draw.IntN(overlapsOneIn) == 0 {
-			begin, scope = during, Whole // a third one would collide with one of the two
+			begin, scope = during, Whole // use Whole so that the next fault does not overlap; it could collide with one of these two
 		}
 		p := PlannedFault{Nemesis: n.Name, At: roundToTenths(begin), For: roundToTenths(between(draw, shortestHold, longestHold)), Shard: n.shard(draw, shards), Draw: draw.Uint64() >> 12}
 		end := begin + time.Duration(p.For) + n.Lasts
@@ -130,8 +130,9 @@ const (
 // that each outage has a known cause.
 const Singles = "single"
 
-// Single faults are held long enough that healing does not end an outage of the promised length
-// (four election timeouts of 1 s), and that the absence of a follower can have an effect.
+// A single fault is held for longer than the longest outage that kvorum promises (four election
+// timeouts of 1 s), so that healing cannot hide an outage that is too long. A fault at a follower
+// is only held long enough to have an effect.
 const (
 	holdSingle   = 4500 * time.Millisecond
 	holdFollower = 2 * time.Second
@@ -145,8 +146,9 @@ type singleFault struct {
 	role Role
 }
 
-// DrawSingles fills the time d with rounds. Each round has every single fault with each of its
-// roles, in a new random order. noTime lists the nemeses for which there was not enough time.
+// DrawSingles generates a schedule of single faults for a run of length d. The schedule consists of
+// rounds. Each round has every single fault with each of its roles, in a new random order. noTime
+// lists the faults that did not fit into the first round.
 func DrawSingles(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule, noTime []string) {
 	s = Schedule{Seed: seed, Time: testrun.Duration(d), Faults: []PlannedFault{}, OneAtATime: true}
 	var all []singleFault

@@ -19,7 +19,7 @@ type Target struct {
 	// TransferLeader asks the leader of a shard to hand over to another replica.
 	TransferLeader func(ctx context.Context, shard int) error
 	Proxy          Proxy // HAProxy, if the clients go through it
-	Router         Part  // the standalone router that keeps the proxy in step
+	Router         Part  // the standalone router that keeps HAProxy's routing up to date
 	// Network is the network between the nodes, if it supports faults.
 	Network Network
 	// Unplugger disconnects nodes from the network.
@@ -63,8 +63,8 @@ type Node interface {
 // Proxy is HAProxy.
 type Proxy interface {
 	Part
-	// Reload starts a new worker, as after a change of the configuration, and returns when that
-	// serves.
+	// Reload starts a new worker, as after a change of the configuration, and returns when the new
+	// worker serves requests.
 	Reload(ctx context.Context) (proof string, err error)
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
-// zoneNodes is how many nodes it takes until two of three zones have more than one.
+// zoneNodes is the smallest number of nodes with which two of the three zones have more than one
+// node.
 const zoneNodes = 5
 
 func zoneLosses() []Nemesis {
@@ -57,7 +58,8 @@ func cutZone(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 // zoneFailover is how long the other zones may take for an election, also on a busy host.
 const zoneFailover = 15 * time.Second
 
-// loseZone injects a fault, and then waits for a leader that is no victim.
+// loseZone wraps an Inject function so that it also waits until a node other than the victims leads
+// the shard.
 func loseZone(inject func(context.Context, *Target, Injection) (*Fault, error)) func(context.Context, *Target, Injection) (*Fault, error) {
 	return func(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		fault, err := inject(ctx, t, b)

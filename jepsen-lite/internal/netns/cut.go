@@ -73,7 +73,8 @@ func (f *Fault) Heal(ctx context.Context) error {
 	return n.writeRules(ctx, rest, f)
 }
 
-// writeRules replaces all rules atomically, and deletes the counters of the fault forget.
+// writeRules atomically replaces all rules with those of faults. If forget is not nil, it also
+// deletes the counters of that fault.
 func (n *Network) writeRules(ctx context.Context, faults []*Fault, forget *Fault) error {
 	var script strings.Builder
 	fmt.Fprintf(&script, "flush chain %s\n", chain)

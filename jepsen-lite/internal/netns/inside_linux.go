@@ -27,7 +27,7 @@ func possible() error {
 		}
 	}
 	if err := inside("/proc/self/ns/net", func() error { return nil }); err != nil {
-		// The user is root, but without all permissions of root.
+		// The user is root but lacks the capability to enter a namespace.
 		return fmt.Errorf("%w: %w", ErrNoNamespaces, err)
 	}
 	return nil
@@ -36,9 +36,10 @@ func possible() error {
 // ownProcessGroup prevents Ctrl-C from ending the cleaner.
 func ownProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// inside runs f on a thread in another namespace. Sockets that f opens stay in that namespace. The
-// thread must return to its own namespace. If it ended, the kernel would kill the processes it
-// started that are set to die with their parent.
+// inside runs f on a thread in another network namespace. Sockets that f opens stay in that
+// namespace. Afterwards inside moves the thread back to its original namespace instead of letting
+// it exit, because the kernel treats the thread that started a process as its parent, and would
+// kill the nodes that this thread started (see Pdeathsig).
 func inside(namespace string, f func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -54,7 +55,8 @@ func inside(namespace string, f func() error) error {
 			}
 			err = f()
 			if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-				// The thread stays locked to this goroutine, so Go does not reuse it and ends it.
+				// Leave the thread locked to this goroutine, so that Go terminates the thread
+				// instead of reusing it in the wrong namespace.
 				return errors.Join(err, fmt.Errorf("back from %s: %w", namespace, back))
 			}
 			runtime.UnlockOSThread()
@@ -99,7 +101,8 @@ func (n *Network) Dial(ctx context.Context, member, address string) (conn net.Co
 
 const (
 	probeEvery = 20 * time.Millisecond
-	// Much longer than any packet takes here, even on a busy host.
+	// probeFor is how long Reaches keeps sending. It is much longer than any packet takes here,
+	// even on a busy host.
 	probeFor = 400 * time.Millisecond
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// Slow is a member whose link has a limited bandwidth in both directions, until it is healed.
-// Packets wait in a queue, and are dropped if it is full. So the link is slow only under load. (A
-// fixed delay would need netem, which some kernels do not have.)
+// Slow is a fault that limits the bandwidth of a member's link in both directions until it is
+// healed. Packets wait in a queue, and are dropped if the queue is full, so the link is slow only
+// under load. (A fixed delay would need netem, which some kernels do not have.)
 type Slow struct {
 	Member string
 
@@ -19,7 +19,7 @@ type Slow struct {
 
 // HeldPackets proves that a slow link delayed packets.
 type HeldPackets struct {
-	Packets int64 // that found the link too slow and had to wait or were dropped
+	Packets int64 // packets that exceeded the bandwidth and were delayed or dropped
 	Dropped int64
 }
 
@@ -45,7 +45,7 @@ func (n *Network) Slow(ctx context.Context, member string, kilobits int) (*Slow,
 	})
 	if err != nil {
 		n.slow = n.slow[:len(n.slow)-1]
-		_ = s.remove(ctx) // only one end may have a limit; removing the other one fails
+		_ = s.remove(ctx) // ignore the error: removing fails at an end that did not get a limit
 		return nil, err
 	}
 	return s, nil

@@ -21,7 +21,7 @@ const (
 	keysOfShard = 6
 	leastLists  = 2
 	mostLists   = 8
-	prefixBytes = 5 // of a key: a letter and the episode
+	prefixBytes = 5 // length of the key prefix that listings use: a letter and the number of the episode
 
 	batchingClients = 16 // of each shard
 )
@@ -31,7 +31,7 @@ type clients struct {
 	config      Config
 	credentials workload.Credentials
 	endpoints   []string
-	only        bool // the clients do not look up the addresses of the nodes
+	only        bool // the clients use only these endpoints, and do not look up the addresses of the nodes
 	ways        func() map[string][]string
 	rec         *Recorder
 	written     atomic.Int64 // acknowledged writes, not counting those of the probes
@@ -42,7 +42,7 @@ type clients struct {
 	registers []string
 	lists     []string
 	probeKeys []string
-	probes    map[int]string // number of a probe's client -> the way on which it measures
+	probes    map[int]string // the route (ThroughNodes or ThroughHAProxy) of each probe client, by client number
 	next      int            // number of the next client; each number is used once in a history
 
 	unexpected struct {
@@ -83,8 +83,8 @@ func newClients(c Config, p system, rec *Recorder) *clients {
 // keys returns all keys that clients have used, except those of the probes.
 func (c *clients) keys() []string { return append(append([]string(nil), c.registers...), c.lists...) }
 
-// applications returns the settings of programs that check themselves. Their findings begin with
-// the name.
+// applications returns the configuration of the test applications, which check their own
+// invariants. Each violation that they report is prefixed with name.
 func (c *clients) applications(name string) workload.Applications {
 	broken := func(err error) { c.unexpectedReply(fmt.Errorf("%s: %w", name, err)) }
 	return workload.Applications{Credentials: c.credentials, Seed: c.config.Seed, Endpoints: c.endpoints, Broken: broken, ClockError: 0.05}
@@ -150,10 +150,10 @@ func (c *clients) episode(number int) (each []workload.Config) {
 	return each
 }
 
-// autoBatching returns further clients of a shard. They share one Go client and begin their
-// operations at the same time, so that it auto-batches them. They add a quarter to the rate. Their
-// keys are separate, because one lost auto-batch leaves many outcomes unknown, which makes the
-// search long.
+// autoBatching returns the configuration of additional clients for a shard. They share one Go
+// client and begin their operations at the same time, so that the Go client combines the operations
+// into auto-batches. They add a quarter to the rate. They use separate keys, because one lost
+// auto-batch leaves many outcomes unknown, which slows down the search for a linearization.
 func (c *clients) autoBatching(config workload.Config, episode, shard int) workload.Config {
 	config.Shared, config.Clients, config.First = true, batchingClients, c.next
 	c.next += batchingClients
@@ -163,8 +163,9 @@ func (c *clients) autoBatching(config workload.Config, episode, shard int) workl
 	return config
 }
 
-// draw returns n keys of one shard. Their last bytes are limited to the given number of
-// slots, so that some keys share a slot and their revisions interleave.
+// draw generates n keys of one shard. Their first letters cycle through first. The keys use at most
+// the given number of slots (last bytes), so that some keys share a slot and their revisions
+// interleave.
 func (c *clients) draw(first string, episode, shard, n, slots int) (keys []string) {
 	var ends []byte
 	for end := byte('a'); len(ends) < slots && end <= 'z'; end++ {
@@ -211,8 +212,8 @@ func (c *clients) newProbes(number int) (all []workload.AvailabilityProbe) {
 	return all
 }
 
-// A long trial has many keys. They are read in groups, each with its own time limit, so that their
-// number cannot look like a cluster that does not answer.
+// A long trial has many keys. The final reads are done in groups, each with its own timeout, so
+// that a large number of keys is not mistaken for a cluster that does not answer.
 const (
 	keysOfGroup  = 100
 	finalReaders = 16

@@ -99,7 +99,7 @@ type state struct {
 	ExitCode        int
 	connected       bool // to the cluster's network
 	throttled       bool // has a quota of CPU time
-	restarts        int  // by the engine, since it ended unasked; since the last start
+	restarts        int  // how often the engine restarted the container after an unexpected exit, since the last explicit start
 	id              string
 }
 
@@ -158,8 +158,8 @@ func (c container) Kill(ctx context.Context) (string, error) {
 	return fmt.Sprintf("container %s ended by SIGKILL", c.service), err
 }
 
-// Start first saves how often the engine has restarted the container by itself, because the engine
-// resets this number at a start.
+// Start starts the container. It first records how often the engine has restarted the container
+// automatically, because an explicit start resets that number.
 func (c container) Start(ctx context.Context) error {
 	before, err := c.state(ctx)
 	if err != nil {
@@ -193,7 +193,7 @@ func (c container) Ready(ctx context.Context) error {
 		if replicas > 0 {
 			return nil
 		}
-		if slices.Contains(c.of.Nodes(), c.service) { // it is new, or was drained
+		if slices.Contains(c.of.Nodes(), c.service) { // a node without replicas is new or was drained
 			return joined(status, c.service)
 		}
 		now, err := c.state(ctx)
@@ -247,8 +247,8 @@ func (c container) Reload(ctx context.Context) (string, error) {
 	}, c.of.Worker)
 }
 
-// saveLog saves the output of the container, including earlier starts, in the same file as a trial
-// with processes.
+// saveLog saves the output of the container, including earlier starts, under the same file name
+// that a trial with processes uses.
 func (c container) saveLog(ctx context.Context) error {
 	id, err := c.of.Container(ctx, c.service)
 	if err != nil {
@@ -263,8 +263,8 @@ func (c container) saveLog(ctx context.Context) error {
 	return errors.Join(cmd.Run(), f.Close())
 }
 
-// saveData copies the data directory of a stopped container to the same place as a trial with
-// processes.
+// saveData copies the data directory of a stopped container to the location that a trial with
+// processes uses.
 func (c container) saveData(ctx context.Context) error {
 	id, err := c.of.Container(ctx, c.service)
 	if err != nil {
@@ -301,8 +301,8 @@ type throttled struct {
 	began  time.Time
 }
 
-// leastThrottled is the minimum share of periods in which the container used up its quota. With
-// less, the quota hardly slowed it down.
+// leastThrottled is the minimum fraction of periods in which the container must have used up its
+// quota. Below that, the quota hardly slowed the container down, and the fault is not proved.
 const leastThrottled = 0.6
 
 func (t throttled) Proof(ctx context.Context) (string, error) {

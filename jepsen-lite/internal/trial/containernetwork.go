@@ -29,8 +29,9 @@ func (c containerNetwork) Slow(ctx context.Context, member string, kilobits int)
 	return containerSlowLink{s}, err
 }
 
-// Reaches sends a request with the program in the container. That needs both directions of the
-// link. The packet counters of the rules show which direction is cut.
+// Reaches runs 'kvorum health' in the container from, against the node to. Such a request needs
+// both directions of the link, so only the packet counters of the rules show which direction is
+// cut.
 func (c containerNetwork) Reaches(ctx context.Context, from, to string) (bool, error) {
 	id, err := c.of.Container(ctx, from)
 	if err != nil {

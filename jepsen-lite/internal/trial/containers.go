@@ -24,21 +24,21 @@ import (
 type containers struct {
 	*cluster.Compose
 	kv     *client.Client // through HAProxy
-	front  *cluster.Node  // the same way, for requests that must not be repeated unseen
-	shards int            // at the start
+	front  *cluster.Node  // also through HAProxy, but without automatic retries
+	shards int            // number of shards at the start
 	logs   string         // directory
-	data   string         // directory, for what is on the volumes in the end
+	data   string         // directory to which the volumes are copied at the end
 	target *nemesis.Target
 
 	network *dockernet.Network
 
 	unasked struct {
 		sync.Mutex
-		ends map[string]int // by service, before the last start
+		ends map[string]int // unexpected exits by service, as recorded by endedUnasked
 	}
 }
 
-// endedUnasked adds to the number of times that a service has ended by itself.
+// endedUnasked adds times to the number of unexpected exits of a service, and returns the total.
 func (s *containers) endedUnasked(service string, times int) int {
 	s.unasked.Lock()
 	defer s.unasked.Unlock()
@@ -50,16 +50,18 @@ func (s *containers) endedUnasked(service string, times int) int {
 }
 
 const (
-	imagesTimeout = 10 * time.Minute // to make them from nothing and to build the program
-	// A request across the network. This is much longer than it takes, even on a busy host.
+	imagesTimeout = 10 * time.Minute // for building the images from scratch, including kvorum
+	// probeTimeout limits one health check across the network. It is much longer than a check
+	// takes, even on a busy host.
 	probeTimeout = 2 * time.Second
-	// One request for the state of the cluster, which waits for replicas that are down.
+	// statusTimeout limits one request for the status of the cluster. Such a request waits for
+	// replicas that are down.
 	statusTimeout   = 3 * time.Second
 	lastLogsTimeout = time.Second
 )
 
 func newContainers(ctx context.Context, c Config) (*containers, error) {
-	out, err := filepath.Abs(c.Out) // docker runs elsewhere
+	out, err := filepath.Abs(c.Out) // docker commands run in another working directory
 	if err != nil {
 		return nil, err
 	}
@@ -104,8 +106,9 @@ func (s *containers) start(ctx context.Context) error {
 	return s.waitSpread(ctx)
 }
 
-// waitSpread waits until replicas have moved to the nodes of the profile grow, which are not among
-// those that create the cluster. Else the first fault would meet shards with four replicas.
+// waitSpread waits until replicas have moved to the nodes of the profile grow, which join after the
+// cluster was created. Otherwise the first fault would hit shards that have four replicas because a
+// move is in progress.
 func (s *containers) waitSpread(ctx context.Context) error {
 	return cluster.WaitFor(ctx, "the replicas to spread over all nodes", func(ctx context.Context) error {
 		plan, err := s.kv.Plan(ctx)
@@ -224,8 +227,8 @@ func (s *containers) order(states []replicaState) order {
 func (s *containers) directory(node string) string { return filepath.Join(s.data, node) }
 
 // close stops the nodes, saves logs and data, and removes containers, network and volumes. It
-// returns an error if the engine had to restart a container, because that container had ended by
-// itself.
+// returns an error if the engine had to restart a container, because that means that the container
+// exited unexpectedly.
 func (s *containers) close(ctx context.Context) error {
 	if s.kv != nil {
 		s.kv.Close()
@@ -247,7 +250,7 @@ func (s *containers) saveLogs(ctx context.Context) error {
 	return s.onEach(s.Services(), func(c container) error { return c.saveLog(ctx) })
 }
 
-// checkRestarts returns an error that names the containers that have ended by themselves.
+// checkRestarts returns an error that names the containers that have exited unexpectedly.
 func (s *containers) checkRestarts(ctx context.Context) error {
 	var errs []error
 	for _, service := range s.Services() {

@@ -9,17 +9,18 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
-// limit says when a phase of a trial ends at the latest.
+// limit determines the deadline of one phase of a trial.
 type limit struct {
-	overtime time.Duration // after the start of the cluster and Config.Time
-	grace    time.Duration // after an interrupt
+	overtime time.Duration // the phase ends this long after Config.Time has passed, counted from the start of the cluster
+	grace    time.Duration // or this long after an interrupt, if that is earlier
 }
 
 // limits make a trial end within Config.Time plus 2 minutes, and within 10 s after an interrupt. A
 // phase that ends early leaves its time to the next ones.
 type limits struct {
-	// recovery is how long the cluster may take to start, to recover from a fault, or to answer at
-	// the end. To miss it is a violation. To miss another limit makes the trial undecided.
+	// recovery is how long the cluster may take to start, to recover from a fault, or to answer the
+	// final reads. Exceeding this limit is a violation. Exceeding any other limit only makes the
+	// trial undecided.
 	recovery  time.Duration
 	lateFault time.Duration // how long after Config.Time a delayed fault may begin
 	// lateReturn is how long a function may take to return after its context has ended.
@@ -49,7 +50,8 @@ var (
 // phases has a context for each limit. Their causes are errInterrupted and errOvertime.
 type phases struct{ cluster, cleanup, check, report context.Context }
 
-// begin starts the time of a trial of length d. The end of interrupt is the interrupt.
+// begin starts the clock for a trial of length d, and returns the contexts of its phases. The trial
+// counts as interrupted when the context interrupt is done.
 func (l limits) begin(interrupt context.Context, d time.Duration) (phases, context.CancelFunc) {
 	all, cancel := context.WithCancel(context.WithoutCancel(interrupt))
 	phase := func(l limit) context.Context {
@@ -62,8 +64,8 @@ func (l limits) begin(interrupt context.Context, d time.Duration) (phases, conte
 	return phases{phase(l.cluster), phase(l.cleanup), phase(l.check), phase(l.report)}, cancel
 }
 
-// await is like cluster.Await, but gives f a moment after the end of ctx, because the error of f
-// says more.
+// await is like cluster.Await, but after ctx has ended it waits up to lateReturn for f to return,
+// because the error of f is more informative than that of ctx.
 func (l limits) await(ctx context.Context, f func(context.Context) error) error {
 	later, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
@@ -72,15 +74,16 @@ func (l limits) await(ctx context.Context, f func(context.Context) error) error 
 	return cluster.Await(later, func() error { return f(ctx) })
 }
 
-// awaitRecovery is like await, but f also has the limit recovery.
+// awaitRecovery is like await, but also limits f to the duration l.recovery.
 func (l limits) awaitRecovery(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, l.recovery)
 	defer cancel()
 	return l.await(ctx, f)
 }
 
-// succeeded reports whether a step has ended without an error. An error is a finding, unless the
-// phase of the step is over: then the cluster has not had the time that it may take.
+// succeeded reports whether a step ended without an error. It records an error as a finding, which
+// is a violation. If the step's phase has already ended, it records the step as unfinished instead,
+// because the cluster did not get all the time to which it is entitled.
 func (r *Result) succeeded(phase context.Context, step string, err error) bool {
 	switch {
 	case err == nil:

@@ -14,13 +14,13 @@ type Config struct {
 	Target   string // Processes or Compose
 	Seed     uint64
 	Time     time.Duration
-	Rate     int // operations a second that the clients together aim at
+	Rate     int // target rate of all clients together, in operations per second
 	Clients  int
 	Through  string   // ThroughHAProxy or ThroughNodes
-	TLS      bool     // all clients use TLS and a token; of Processes only
-	Program  string   // kvorum; for Compose a static one, or "" to build the Dockerfile
-	Flags    []string // of kvorum serve, beyond those that every node needs
-	Out      string   // directory, there already
+	TLS      bool     // all clients use TLS and a token; only with the target Processes
+	Program  string   // path of kvorum; for Compose it must be a static binary, or "" to build it with the Dockerfile
+	Flags    []string // additional flags for kvorum serve
+	Out      string   // output directory, which must exist
 	HAProxy  string   // directory of HAProxy's configuration
 	Checkout string   // directory of docker-compose.yml
 	Nemeses  []nemesis.Nemesis
@@ -34,21 +34,21 @@ type Config struct {
 	limits limits // default: defaultLimits
 }
 
-// Ways to the cluster.
+// Values of Config.Through: the routes by which clients reach the cluster.
 const (
 	ThroughHAProxy = "haproxy"
 	ThroughNodes   = "nodes"
 )
 
-// Files of the directory.
+// Files in the output directory of a trial.
 const (
-	Mark         = ".jepsen-lite" // says that the directory is ours to replace
+	Mark         = ".jepsen-lite" // marks the directory as the output of a trial, which a later trial may replace
 	ScheduleFile = "schedule.json"
 	ResultFile   = "result.json"
 	HistoryFile  = "history.jsonl"
-	// the order in which the shards executed the writes, if it is known
+	// CommitsFile has the order in which the shards executed the writes, if that order is known.
 	CommitsFile     = "commits.jsonl"
-	ReportDirectory = "report" // index.html to begin with
+	ReportDirectory = "report" // its start page is index.html
 	logDirectory    = "logs"   // of each node, and of HAProxy and the router
-	dataDirectory   = "data"   // kept unless all is well
+	dataDirectory   = "data"   // deleted if the trial passes
 )

@@ -18,14 +18,16 @@ import (
 // grower is the part of nemesis.Grower that needs only the HTTP API. So it is the same for
 // processes and containers.
 type grower struct {
-	// reachable returns where requests can be sent now.
+	// reachable returns the nodes to which requests can currently be sent.
 	reachable func() []*cluster.Node
 }
 
 // replicasOfShard is how many replicas each shard should have.
 const replicasOfShard = 3
 
-// Split tries a split by size or load, which may divide a slot, and then one that is never refused.
+// Split splits a shard. For two thirds of the shards, the first attempt splits by size or by load,
+// which may divide a slot. The cluster can refuse such a split as useless, so later attempts use
+// the default split.
 func (g grower) Split(ctx context.Context, shard int) (proof string, err error) {
 	by := []wire.SplitBy{wire.BySize, wire.ByLoad, ""}[shard%3]
 	return proof, g.atAny(ctx, fmt.Sprintf("shard %d to be split", shard), func(ctx context.Context, n *cluster.Node) error {
@@ -218,7 +220,8 @@ func (g containerGrower) probeShards(ctx context.Context, status wire.ClusterSta
 	return requests, nil
 }
 
-// keyOfShard tries keys until one belongs to the shard, which may have few buckets of one slot.
+// keyOfShard returns a key that belongs to the shard. It tries one key after another, because the
+// shard may own only a few buckets of a single slot.
 func keyOfShard(table *wire.Table, shard wire.Shard) (key string, found bool) {
 	for n := 0; table.HasKeys(shard); n++ {
 		key = fmt.Sprint("route", n/256) + string([]byte{byte(n)})
@@ -229,8 +232,9 @@ func keyOfShard(table *wire.Table, shard wire.Shard) (key string, found bool) {
 	return "", false
 }
 
-// checkRoutes compares each shard with the write for it. A new shard often has the leader of the
-// shard that it came from, so the right node alone would not show that HAProxy knows of a split.
+// checkRoutes checks that HAProxy assigned writes[i] to shards[i] and sent it to that shard's
+// leader. Checking only the node would not show that HAProxy knows of a split, because a new shard
+// often has the same leader as its parent.
 func checkRoutes(shards []wire.ShardStatus, writes []cluster.Access) (proof string, err error) {
 	var leaders []string
 	for i, shard := range shards {

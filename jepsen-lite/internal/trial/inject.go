@@ -23,14 +23,14 @@ type InjectedFault struct {
 	// was one of them. Empty if the victims were all nodes, or the fault belongs to no shard.
 	Role  nemesis.Role `json:"role,omitempty"`
 	Began float64      `json:"began"` // seconds since the clients began
-	Ended float64      `json:"ended"` // healed, and the victims ready again
+	Ended float64      `json:"ended"` // when the fault was healed and the victims were ready again
 	Proof string       `json:"proof,omitempty"`
 	// NotProved says why there is no proof that the fault took effect.
 	NotProved string `json:"not_proved,omitempty"`
 	// NotHealed says which part did not recover.
 	NotHealed string `json:"not_healed,omitempty"`
-	// Without is the longest outage during the fault, of the fault's shard or of all shards, for
-	// each way to the cluster.
+	// Without is the longest outage during the fault, for each route to the cluster. It covers the
+	// fault's shard, or all shards if the fault targets no shard.
 	Without map[string]Gap `json:"without_service"`
 
 	from, to int64 // on the history's clock
@@ -51,7 +51,7 @@ type injector struct {
 	rec     *Recorder
 	byName  map[string]nemesis.Nemesis
 	running []nemesis.PlannedFault
-	lastEnd time.Time // the end of the last one
+	lastEnd time.Time // when the most recent fault ended
 }
 
 func newInjector(c Config, t *nemesis.Target, rec *Recorder) *injector {
@@ -62,8 +62,8 @@ func newInjector(c Config, t *nemesis.Target, rec *Recorder) *injector {
 	return s
 }
 
-// run returns when all faults are over. Faults that are delayed too long are left out. When ctx
-// ends, the cluster may stay broken.
+// run injects the faults of the schedule, and returns when all of them are over. Faults that are
+// delayed for too long are skipped. If ctx ends, run may return without having healed the cluster.
 func (s *injector) run(ctx context.Context) (all []InjectedFault) {
 	waiting := s.config.Schedule.Faults
 	over := make(chan InjectedFault)
@@ -71,7 +71,7 @@ func (s *injector) run(ctx context.Context) (all []InjectedFault) {
 	defer cancel()
 	tooLate := mayBegin.Done()
 	for len(waiting)+len(s.running) > 0 {
-		var due <-chan time.Time // nil, which never comes, while the next one would collide
+		var due <-chan time.Time // stays nil, and so blocks, while the next fault would collide with a running one
 		if len(waiting) > 0 && mayBegin.Err() == nil && !s.collides(waiting[0]) {
 			due = time.After(s.wait(waiting[0]))
 		}
@@ -141,8 +141,8 @@ func (s *injector) injectInTime(ctx context.Context, p nemesis.PlannedFault) Inj
 // inject injects one fault, holds it for the planned time, heals it, and returns the result.
 func (s *injector) inject(ctx context.Context, p nemesis.PlannedFault) InjectedFault {
 	n := s.byName[p.Nemesis]
-	// Some nemeses hold and heal a fault within Inject. That is no time in which the cluster fails
-	// to recover.
+	// Some nemeses hold and heal the fault within Inject. Add that time to the timeout, so that it
+	// does not count against the time that the cluster has to recover.
 	limited, cancel := context.WithTimeout(ctx, s.config.limits.recovery+n.Lasts+time.Duration(p.For))
 	defer cancel()
 	leader := s.leader(limited, p.Shard)
@@ -220,7 +220,8 @@ func (s *injector) roleOf(victims []string, leader string) nemesis.Role {
 	return nemesis.Follower
 }
 
-// annotate marks the fault on its victims in the history and the trace viewer, until healing began.
+// annotate records in the history and the trace viewer that the fault was active on its victims,
+// from its injection until the time healing.
 func (s *injector) annotate(result *InjectedFault, healing int64) {
 	ends := s.rec.viewer.Fault(result.from, result.Nemesis, s.byName[result.Nemesis].Does, strings.Join(result.Victims, ", "))
 	ends(healing)

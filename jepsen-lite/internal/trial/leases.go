@@ -12,7 +12,8 @@ import (
 // leases implements nemesis.Leases for processes.
 type leases struct{ cluster *cluster.Cluster }
 
-// Extend also sets the two timeouts that must not be shorter than the lease.
+// Extend also raises the heartbeat and election timeouts, because they must not be shorter than the
+// lease.
 func (l leases) Extend(node string) {
 	l.cluster.Node(node).SetFlagsOnce("--leader-lease-timeout=30s", "--heartbeat-timeout=30s", "--election-timeout=30s")
 }

@@ -70,7 +70,7 @@ func (d packetLoss) Proof(ctx context.Context) (string, error) {
 }
 
 // leastPackets is the number of packets that a slow or lossy link must have affected to count as a
-// fault. A cut has its own test packets in addition.
+// fault. For a complete cut one packet is enough, because test packets prove the cut separately.
 const leastPackets = 20
 
 // checkPacketCount returns an ErrNoProof if too few packets were affected.

@@ -71,9 +71,10 @@ func (p *processes) order(all []replicaState) order {
 	return readOrder(all, directories)
 }
 
-// readOrder reads the data directories of stopped nodes, given by the names of the nodes. All
-// applied entries are committed, so the log up to the last applied index is the order. If a
-// snapshot has replaced the beginning of the log, the order is incomplete and cannot be used.
+// readOrder reads the commit order from the data directories of stopped nodes. directories maps the
+// name of each node to its directory. All applied entries are committed, so the log up to the last
+// applied index is the order. If a snapshot has replaced the beginning of a shard's log on every
+// replica, the order is incomplete and cannot be used.
 func readOrder(all []replicaState, directories map[string]string) (o order) {
 	o.commits, o.findings = []lin.Commit{}, differentStates(all)
 	parts := map[wire.Shard]*commitlog.SplitSnapshot{} // of shards that splits have made
@@ -118,7 +119,8 @@ func differentStates(all []replicaState) (findings []string) {
 	return findings
 }
 
-// shard replays the log of one shard. part is its first state; nil if no split has made it.
+// shard replays the log of one shard. part is the initial state of a shard that was created by a
+// split, and nil for other shards. If the log cannot be replayed, the returned string says why.
 func (o *order) shard(shard wire.Shard, part *commitlog.SplitSnapshot, all []replicaState, directories map[string]string) (*commitlog.Replay, string) {
 	var disks []disk
 	for _, s := range all {
@@ -134,7 +136,7 @@ func (o *order) shard(shard wire.Shard, part *commitlog.SplitSnapshot, all []rep
 	}
 	first := uint64(1)
 	if part != nil {
-		first = 2 // the first state of the shard stands for entry 1
+		first = 2 // the initial state from the split takes the place of entry 1
 	}
 	log, why := o.joinLogs(disks, first)
 	if why != "" {

@@ -15,7 +15,7 @@ type Outages struct {
 	Nemesis string            `json:"nemesis"`
 	Role    nemesis.Role      `json:"role,omitempty"`
 	Faults  int               `json:"faults"`
-	Ways    map[string]Spread `json:"ways"` // by the way of the clients
+	Ways    map[string]Spread `json:"ways"` // by route: ThroughNodes or ThroughHAProxy
 }
 
 // Spread is the distribution of times in seconds.
@@ -64,9 +64,10 @@ func TimesWithoutService(trials ...[]InjectedFault) []Outages {
 	return all
 }
 
-// undisturbed returns the outages that only fault i can have caused, by way to the cluster. Any
-// other fault at the same time disturbs it, because each node has replicas of several shards. Only
-// faults of HAProxy and the router do not disturb a fault at nodes on the direct way.
+// undisturbed returns the outages that only fault i can have caused, by route to the cluster. In
+// general, any other fault at the same time could have caused an outage too, because each node has
+// replicas of several shards. The exception is a fault of HAProxy or the router, which cannot
+// affect clients that talk to the nodes directly.
 func undisturbed(faults []InjectedFault, i int) map[string]float64 {
 	own, s := map[string]float64{}, &faults[i]
 	for way, gap := range s.Without {

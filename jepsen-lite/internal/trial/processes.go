@@ -33,9 +33,9 @@ func (p *processes) alarms() ([]string, error) { return p.Alarms() }
 
 func (p *processes) logTails(lines int) string { return p.LogTails(lines) }
 
-// wholeLog returns flags that keep all log entries behind snapshots for the longest trials (almost
-// three hours at 100 entries per second). So the complete order can be read at the end. Snapshots
-// are taken as usual.
+// wholeLog returns flags that make the nodes keep log entries even after a snapshot covers them, so
+// that the complete commit order can be read at the end. The limits suffice for almost three hours
+// at 100 entries per second. Snapshots are still taken as usual.
 func wholeLog() []string {
 	return []string{"--trailing-logs=1000000", "--log-least-bytes=1000000000"}
 }
@@ -134,7 +134,8 @@ func (p *processes) endpoints() (urls []string, only bool) {
 	return p.Endpoints(), false
 }
 
-// credentials need no token: it is in the endpoints.
+// credentials returns the TLS settings for clients. It has no token, because the token is part of
+// the endpoint URLs.
 func (p *processes) credentials() workload.Credentials { return workload.Credentials{TLS: p.TLS()} }
 
 func (p *processes) ways() map[string][]string {
@@ -170,7 +171,7 @@ func (p *processes) frontProcesses() (all []*process.Process) {
 	return all
 }
 
-// close ends all processes, and reports those that had already ended by themselves.
+// close ends all processes, and reports those that had exited unexpectedly.
 func (p *processes) close(context.Context) error {
 	var errs []error
 	if p.Cluster != nil {
@@ -304,8 +305,9 @@ func (r router) Ready(ctx context.Context) error {
 	})
 }
 
-// dataIn is the node's data directory within its file system. It is not the root, because a test
-// must notice if the directory's own name is not durable.
+// dataIn is the name of the node's data directory within its fault-injecting file system. The data
+// is not in the root of the file system, so that a power cut reveals it if the node does not make
+// the directory entry of its data directory durable.
 const dataIn = "data"
 
 // mountDisks mounts a fault-injecting file system for the data of each node if there will be a

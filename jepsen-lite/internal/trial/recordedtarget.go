@@ -8,8 +8,9 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
-// target returns a target that records for the trace viewer what nemeses do to nodes and links. The
-// name of a fault does not tell that: a mixture does several things at different times.
+// target wraps a target so that everything that nemeses do to nodes and links is recorded for the
+// trace viewer. The name of a fault is not enough for the viewer, because a nemesis of the family
+// "mixture" does several things at different times.
 func (r *Recorder) target(plain *nemesis.Target) *nemesis.Target {
 	t := *plain
 	t.Nodes = r.nodes(plain.Nodes)
@@ -42,7 +43,8 @@ type recordedNode struct {
 	rec *Recorder
 }
 
-// set records a state, unless the call that should cause it has failed.
+// set records that the node has entered (holds) or left a state, unless err shows that the call
+// which should have caused this failed. It returns err.
 func (n recordedNode) set(state traceviewer.State, holds bool, err error) error {
 	if err == nil {
 		n.rec.viewer.Set(n.rec.Now(), traceviewer.Subject{State: state, Node: n.ID()}, holds)

@@ -22,10 +22,11 @@ import (
 // Verdict is the overall result of a trial.
 type Verdict string
 
-// Verdicts in addition to those on the history.
+// Verdicts of a trial. The first three are also verdicts of the linearizability checker.
 const (
 	Linearizable = Verdict(lin.Linearizable)
-	// also used if another guarantee was broken, see Findings
+	// Violation is also used if a guarantee other than linearizability was broken. See
+	// Result.Findings.
 	Violation = Verdict(lin.Violation)
 	Undecided = Verdict(lin.Undecided)
 	Vacuous   = Verdict("vacuous")  // too few writes were acknowledged to prove anything
@@ -35,7 +36,7 @@ const (
 // Fired counts the faults of one nemesis in a trial.
 type Fired struct {
 	Fired  int `json:"fired"`
-	Proved int `json:"proved"` // to have taken effect
+	Proved int `json:"proved"` // how many of them are proved to have taken effect
 }
 
 // Result is the result of a trial. It is written to result.json and to the last line of output.
@@ -45,7 +46,7 @@ type Result struct {
 	Through   string   `json:"through"`
 	TLS       bool     `json:"tls,omitempty"` // of the clients
 	Verdict   Verdict  `json:"verdict"`
-	Caught    *Caught  `json:"caught,omitempty"` // of a violation: when it showed first
+	Caught    *Caught  `json:"caught,omitempty"` // for a violation, when it first became visible
 	DecidedBy []string `json:"decided_by"`       // methods that judged the history
 	// NoReplay says why the commit order is not known. Then only the search checked the history.
 	NoReplay   string              `json:"no_replay,omitempty"`
@@ -53,14 +54,15 @@ type Result struct {
 	Writes     int                 `json:"writes_acknowledged"` // not counting those of the probes
 	Appends    int                 `json:"list_appends_acknowledged"`
 	Set        workload.SetCounts  `json:"set"`
-	// how often each program succeeded: transfers, locks, watches and others
+	// Applications counts the successes of each test application, such as transfers, locks and
+	// watches.
 	Applications workload.ApplicationsReport `json:"applications"`
 	// bounded and stale reads; they are checked against the commit order, so 0 without it
 	WeakReads int              `json:"weak_reads_judged"`
 	Nemeses   map[string]Fired `json:"nemeses"`
-	Longest   Gap              `json:"longest_without_service"` // on the clients' way
+	Longest   Gap              `json:"longest_without_service"` // on the route that the clients used
 	Outages   []Outages        `json:"time_without_service"`
-	Seconds   float64          `json:"seconds"` // that the clients worked
+	Seconds   float64          `json:"seconds"` // how long the clients worked
 	Leaders   int              `json:"leader_terms"`
 	// Findings are violations of guarantees other than linearizability. Doubts are reasons why the
 	// trial proves less than it should.
@@ -88,7 +90,7 @@ type Result struct {
 	to     int64 // when the clients were told to stop; they began at 0
 
 	periods   []traceviewer.Period
-	explained map[string]traceviewer.Failure // by finding, where more than its text is known
+	explained map[string]traceviewer.Failure // time and summary for the trace viewer, by finding; see addFindingAt
 }
 
 func newResult(c Config) *Result {
@@ -96,8 +98,9 @@ func newResult(c Config) *Result {
 }
 
 // leastWrites is the minimum average number of acknowledged writes per second in a trial. Each
-// shard needs its share of them. The same number of linearizable reads is needed, and of changes
-// that the watchers of the set saw. With less, the trial proves nothing.
+// shard must reach an equal fraction of this number. The same minimum applies to linearizable
+// reads, and to the changes that the watchers of the set saw. A trial below any of these minimums
+// is Vacuous.
 const leastWrites = 5
 
 // check measures and checks the history. Keys without a verdict at the end of ctx are undecided.
@@ -155,7 +158,8 @@ func files(out string, known order) []string {
 // maxBrokenReads limits how many incorrect weak reads are listed one by one.
 const maxBrokenReads = 10
 
-// judgeWeak checks the reads that the search ignores.
+// judgeWeak checks the reads that are not linearizable against the commit order. The search for a
+// linearization ignores these reads.
 func (r *Result) judgeWeak(ctx context.Context, order []lin.Commit, operations []lin.Operation) {
 	var broken []workload.Violation
 	var judged int
@@ -262,7 +266,8 @@ func (r *Result) judge(c Config) {
 	}
 }
 
-// tooLittle returns what the trial had too little of to prove anything.
+// tooLittle returns a message for each kind of operation that occurred too rarely for the trial to
+// prove anything.
 func (r *Result) tooLittle(c Config) (doubts []string) {
 	least := int(leastWrites * c.Time.Seconds())
 	if r.Writes < least {
@@ -291,9 +296,9 @@ type Caught struct {
 	By      string  `json:"by"`
 }
 
-// firstSign returns the earliest time at which an observer could have noticed a violation. judged
-// is the time of the verdict. It counts for problems without a time of their own, such as replicas
-// with different states.
+// firstSign returns the earliest time at which an observer could have noticed a violation, or nil
+// if there was none. judged is the time of the verdict. It is used for problems that have no time
+// of their own, such as replicas with different states.
 func (r *Result) firstSign(judged int64) *Caught {
 	if r.Verdict != Violation {
 		return nil

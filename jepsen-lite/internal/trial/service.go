@@ -16,14 +16,14 @@ type Gap struct {
 	At      float64    `json:"at"` // seconds since the clients began
 }
 
-// service records for each shard when writes were acknowledged on one way to the cluster. Reads do
-// not count, because some work without a leader.
+// service records for each shard when writes were acknowledged on one route to the cluster
+// (directly or through HAProxy). Reads do not count, because some reads work without a leader.
 type service struct {
 	from, to int64
 	writes   map[wire.Shard][]int64
 }
 
-// services returns the acknowledged writes until the time to, for each way.
+// services returns the acknowledged writes from the start until the time to, for each route.
 func services(operations []lin.Operation, c Config, clients *clients, to int64) map[string]*service {
 	all := map[string]*service{c.Through: newService(c.Shards, 0, to)}
 	for _, way := range clients.probes {

@@ -30,8 +30,8 @@ type system interface {
 	repair(ctx context.Context) error
 	// endpoints returns the URLs for clients, and whether clients may use only these.
 	endpoints() (urls []string, only bool)
-	// ways returns the ways to the cluster on which outages are measured: the name of each way, and
-	// its endpoints.
+	// ways returns the routes to the cluster on which outages are measured, as a map from
+	// ThroughNodes or ThroughHAProxy to the endpoints of that route.
 	ways() map[string][]string
 	// everyEndpoint returns all endpoints, for the reads at the end.
 	everyEndpoint() []string
@@ -39,10 +39,10 @@ type system interface {
 	watchEndpoints() []string
 	// replicaStates asks every replica for its last applied index and the digest of its state.
 	replicaStates(ctx context.Context) ([]replicaState, error)
-	// close ends all processes, and reports those that had already ended by themselves. If ctx has
-	// ended, it takes the fastest way, and the data of the nodes may be lost.
+	// close ends all processes, and reports those that had exited unexpectedly. If ctx has ended,
+	// close finishes as fast as it can, and the data of the nodes may be lost.
 	close(ctx context.Context) error
-	// The following methods return what remains after close.
+	// The following methods inspect the logs and data that remain after close.
 	alarms() ([]string, error)
 	order(states []replicaState) order
 	logTails(lines int) string
@@ -93,9 +93,9 @@ func leaders(operations []lin.Operation) []lin.Annotation {
 	return changes
 }
 
-// reloadTimeout is the time after which a reload without effect is requested again. HAProxy's
-// master starts itself again (exec) after its first worker runs, and loses a signal that arrives at
-// that moment.
+// reloadTimeout is the time after which a reload that had no effect is requested again. HAProxy's
+// master re-executes itself after it has started its first worker, and loses a signal that arrives
+// at that moment.
 const reloadTimeout = 10 * time.Second
 
 // reloaded requests a new worker from HAProxy's master until a new one serves. The proof is the

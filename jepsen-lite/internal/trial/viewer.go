@@ -13,7 +13,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// viewer collects what was recorded, after the verdict.
+// viewer returns the input for the trace viewer. It must be called after the verdict is set.
 func (r *Result) viewer(c Config, h lin.History) *traceviewer.Run {
 	run := &traceviewer.Run{Title: fmt.Sprintf("jepsen-lite, seed %d, %s", r.Seed, r.Target), Verdict: string(r.Verdict),
 		End: max(r.to, lastReturn(h.Operations)), Nodes: cluster.Names(c.Nodes), Operations: h.Operations,

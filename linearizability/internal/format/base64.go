@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// TextOrBase64 gives the text member for UTF-8 and the base64 member for other bytes, or neither
-// for an empty optional value.
+// TextOrBase64 encodes s for a pair of JSON members such as key and key_base64. It sets text if s
+// is valid UTF-8, and encoded otherwise. Both are nil if s is empty and not required.
 func TextOrBase64(s string, required bool) (text, encoded *string) {
 	if s == "" && !required {
 		return nil, nil

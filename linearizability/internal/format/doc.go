@@ -1,3 +1,4 @@
-// Package format has what the file formats of histories share: JSON lines that refuse unknown
-// members, EDN and JSON as Jepsen writes them, and texts that show long values in short.
+// Package format contains the code that the history file formats share: JSON lines that refuse
+// unknown members, EDN and JSON as Jepsen writes them, and the shortening of long values for
+// display.
 package format

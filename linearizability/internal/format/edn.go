@@ -35,8 +35,8 @@ type EDNReader struct {
 
 func NewEDNReader(r io.Reader) *EDNReader { return &EDNReader{in: bufio.NewReader(r), line: 1} }
 
-// elements calls yield for each value of the input. A list or vector that is not inside another
-// value gives its elements.
+// elements calls yield for each top-level value of the input. For a top-level list or vector, it
+// calls yield for each element instead.
 func (r *EDNReader) elements(yield func(any) error) error {
 	for {
 		c, err := r.untagged()
@@ -52,7 +52,7 @@ func (r *EDNReader) elements(yield func(any) error) error {
 			r.unread(c)
 			v, wrong := r.value(0)
 			if errors.Is(wrong, io.EOF) {
-				return nil // after a discarded value
+				return nil // the input ended after a discarded value
 			}
 			if err = wrong; err == nil {
 				err = yield(v)
@@ -182,8 +182,8 @@ func (r *EDNReader) more(closing byte) (bool, error) {
 	}
 }
 
-// skipDiscarded skips #_ and the value after it; the '#' has been read. It reports false if this is
-// something else.
+// skipDiscarded skips #_ and the value after it. The caller has already read the '#'. It returns
+// false if the next byte is not '_'.
 func (r *EDNReader) skipDiscarded() (bool, error) {
 	next, err := r.in.Peek(1)
 	if err != nil || next[0] != '_' {
@@ -227,7 +227,7 @@ func (r *EDNReader) mapping(depth int) (any, error) {
 	return m, nil
 }
 
-// dispatch reads what follows '#': a set, a discarded value, or a tagged value without its tag.
+// dispatch reads what follows '#': a set, a discarded value, or a tagged value, whose tag it drops.
 func (r *EDNReader) dispatch(depth int) (any, error) {
 	c, err := r.in.ReadByte()
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// MaxShown limits what texts and pages show of one value, key or name. A value can have 3 MiB.
+// MaxShown limits how many bytes of one value, key or name are displayed. A value can be 3 MiB
+// long.
 const MaxShown = 64
 
 // Quote puts a value in quotes. It shortens a long one to its first bytes, its length and a
@@ -19,7 +20,7 @@ func Quote(s string) string {
 	return fmt.Sprintf("%q... (%d bytes, CRC-32 %08x)", Head(s, MaxShown/2), len(s), crc32.ChecksumIEEE([]byte(s)))
 }
 
-// Clip shortens a text to about so many bytes.
+// Clip shortens s to the given number of bytes, and appends "..." if it removed anything.
 func Clip(s string, most int) string {
 	if len(s) <= most {
 		return s
@@ -27,7 +28,8 @@ func Clip(s string, most int) string {
 	return Head(s, most) + "..."
 }
 
-// Head gives at most so many bytes of s. It does not cut a character.
+// Head returns a prefix of s with at most the given number of bytes. It does not split a UTF-8
+// character.
 func Head(s string, most int) string {
 	if len(s) <= most {
 		return s

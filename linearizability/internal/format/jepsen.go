@@ -14,14 +14,14 @@ import (
 type JepsenEvent struct {
 	Type    EDNAtom // :invoke, :ok, :fail or :info
 	Process int     // the client, from 0 on; 0 in a history without :process
-	Nemesis bool    // no client, but the part of Jepsen that causes faults
+	Nemesis bool    // the event is from the nemesis, the part of Jepsen that causes faults, and not from a client
 	Time    int64   // nanoseconds; it grows with each event
 	Members EDNMap
 }
 
-// ReadJepsen calls yield for each map of a history: maps one after another, or in one vector. The
-// order of the maps is the order of the events; :time is kept where it agrees with it. Errors, also
-// those of yield, name the line.
+// ReadJepsen calls yield for each map of a history. The maps may follow one another or be in one
+// vector. Their order determines the order of the events; :time is used only where it agrees with
+// that order. Errors, including those of yield, include the line number.
 func ReadJepsen(r io.Reader, yield func(JepsenEvent) error) error {
 	in := NewEDNReader(r)
 	err := checkEDN(in)
@@ -57,7 +57,8 @@ func (s *jepsenEvents) add(v any) error {
 }
 
 // checkProcess allows events without :process only if no two operations overlap. Otherwise the
-// invocation of a completion would be a guess, and a wrong guess could make up a violation.
+// reader would have to guess which invocation a completion belongs to, and a wrong guess could
+// produce a false violation.
 func (s *jepsenEvents) checkProcess(e JepsenEvent) error {
 	named := e.Members.Get(":process") != nil
 	s.named, s.unnamed = s.named || named, s.unnamed || !named
@@ -91,7 +92,7 @@ func checkEDN(r *EDNReader) error {
 	return nil
 }
 
-// latestTime limits :time, so that later events can still be counted up.
+// latestTime is the upper limit for :time, so that adding 1 for each later event cannot overflow.
 const latestTime = math.MaxInt64 / 4
 
 // jepsenEvent reads one map. The event before it was at the time last.
@@ -122,7 +123,7 @@ func jepsenEvent(v any, last int64) (e JepsenEvent, err error) {
 	number, _ := process.(EDNAtom)
 	e.Process, err = strconv.Atoi(string(number))
 	switch {
-	case err != nil: // without the operations of this client a wrong store could look correct
+	case err != nil: // skipping this client's operations could make a faulty store look correct
 		return e, fmt.Errorf(":process %s is neither a client, which is a number up to %d, nor :nemesis", EDNShort(process), math.MaxInt)
 	case e.Process < 0:
 		return e, fmt.Errorf("process %d is negative", e.Process)

@@ -21,7 +21,7 @@ func IsJepsenJSON(beginning []byte) bool {
 	if first, _ := in.Token(); first != json.Delim('{') {
 		return false
 	}
-	for in.More() { // member by member, because the object can be cut off
+	for in.More() { // read member by member, because beginning may end inside the object
 		var value any
 		name, err := in.Token()
 		if err != nil || in.Decode(&value) != nil {
@@ -40,7 +40,7 @@ func ReadJepsenJSON(r io.Reader, yield func(JepsenEvent) error) error {
 	if err := CheckEncoding(buffered); err != nil {
 		return fmt.Errorf("line 1: %w", err)
 	}
-	text, err := io.ReadAll(buffered) // the decoder knows offsets, but no lines
+	text, err := io.ReadAll(buffered) // keep the whole text, to convert the decoder's offsets into line numbers
 	if err != nil {
 		return err
 	}
@@ -82,8 +82,9 @@ func (r jsonReader) events(yield func(any) error) error {
 	}
 }
 
-// event reads an object after its brace. JSON has no keywords, so they are restored where Jepsen
-// has them. Strings in keys and values stay: one value must be the same wherever it occurs.
+// event reads an object whose opening brace has been read. JSON has no keywords, so event converts
+// strings into keywords wherever Jepsen uses them. Strings in keys and values are not converted,
+// because a value must be the same wherever it occurs.
 func (r jsonReader) event() (EDNMap, error) {
 	m, err := r.object(0)
 	if err != nil {
@@ -135,7 +136,8 @@ func (r jsonReader) array(depth int) (EDNList, error) {
 	return list, invalidJSON(err)
 }
 
-// object sorts the members, because their order must not make equal values differ.
+// object reads an object whose opening brace has been read. It sorts the members, so that objects
+// that differ only in the order of their members are equal.
 func (r jsonReader) object(depth int) (EDNMap, error) {
 	members := map[string]any{}
 	for r.More() {

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// MaxLineBytes limits one line. A key and two values of 1 MiB fit, also in base64. A longer listing
-// must be written as several, with after and more.
+// MaxLineBytes limits one line. It is enough for a key and two values of 1 MiB, even in base64. A
+// longer listing must be split into several listings, using the members after and more.
 const MaxLineBytes = 4 << 20
 
 const byteOrderMark = "\xef\xbb\xbf"

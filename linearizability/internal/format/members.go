@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Unknown members are errors. encoding/json would ignore them, and an operation with "cal" instead
-// of "call" would be checked as one called at 0. It would also accept names in other cases and
-// repeated members. Names that begin with _ are free for the program that records.
+// Unknown members are errors. encoding/json would ignore them, so a misspelled member would
+// silently get its zero value. encoding/json would also accept repeated members, and names in the
+// wrong case. Names that begin with _ are ignored, so the recording program can use them for its
+// own data.
 
 // Shape lists the names of the members that an object can have, separated by spaces.
 type Shape string

@@ -21,8 +21,8 @@ type Unit struct {
 	digits int
 }
 
-// UnitOf gives the unit for a history of so many nanoseconds. One written by hand can last only a
-// few.
+// UnitOf returns a suitable unit for a history that lasts span nanoseconds. A handwritten history
+// may last only a few nanoseconds.
 func UnitOf(span int64) Unit {
 	switch {
 	case span < 10_000:
@@ -38,7 +38,7 @@ func (u Unit) Time(t int64) string {
 	return fmt.Sprintf("%.*f %s", u.digits, float64(t)/u.length, u.name)
 }
 
-// RoundTo3 writes a duration with three digits or so.
+// RoundTo3 formats a duration, rounded to three significant digits.
 func RoundTo3(d time.Duration) string {
 	unit := time.Duration(1)
 	for d/unit >= 1000 || d/unit <= -1000 {

@@ -9,26 +9,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Archive has the older entries of one log. A write is atomic, and durable when it returns nil.
+// Archive stores the older entries of one log, which have been moved out of the journal. Each write
+// is atomic, and is durable if it returns nil.
 type Archive interface {
 	raft.LogStore
-	// Settle makes it final whether a write that has failed took effect.
+	// Settle resolves an earlier failed write: afterwards that write has either durably taken
+	// effect, or never will.
 	Settle() error
 }
 
-// OpenClosed calls use with the archive of a stream whose Log is not open, and returns its error.
-// If the replica was removed, it returns nil without a call.
+// OpenClosed opens the archive of a stream whose Log is not open, calls use with it, and returns
+// the error of use. If the replica was removed, it returns nil without calling use.
 type OpenClosed func(stream uint64, use func(Archive) error) error
 
-// Votes wait for a write to the archive, and a long one counts as a slow disk. So entries are moved
-// and deleted in pieces.
+// Entries are moved to the archive and deleted from it in pieces, because storing a vote has to
+// wait for any write to the archive, and because a long write counts as a slow disk.
 const (
 	moveBytes         = 2 << 20
 	leastPieceEntries = 64
-	mostPieces        = 64 // of one deletion; each costs two syncs
+	mostPieces        = 64 // the maximum number of pieces per deletion; each piece costs two syncs
 )
 
-// startCheckpoint frees all but five eighths of the ring, in the background. The caller holds mu.
+// startCheckpoint starts a checkpoint in the background, unless one is running. The checkpoint
+// frees the oldest frames, so that at most five eighths of the ring remain in use. The caller holds
+// mu.
 func (j *Journal) startCheckpoint() {
 	if j.checkpointing {
 		return
@@ -52,7 +56,8 @@ func (j *Journal) awaitCheckpoint() error {
 	return j.checkpointErr
 }
 
-// checkpoint advances the tail (rule J3). The caller holds mu, which is released meanwhile.
+// checkpoint moves the entries before tail to their archives, and only then advances the journal's
+// tail (rule J3). The caller holds mu, which is released during the work.
 func (j *Journal) checkpoint(tail uint64) error {
 	for _, id := range slices.Sorted(maps.Keys(j.streams)) {
 		s := j.streams[id]
@@ -71,7 +76,8 @@ func (j *Journal) checkpoint(tail uint64) error {
 	return nil
 }
 
-// checkpointStream makes the stream's records before tail unnecessary.
+// checkpointStream updates the stream's archive so that the stream's records before tail are no
+// longer needed.
 func (j *Journal) checkpointStream(s *stream, tail uint64) (err error) {
 	s.archiving.Lock()
 	defer s.archiving.Unlock()
@@ -82,7 +88,7 @@ func (j *Journal) checkpointStream(s *stream, tail uint64) (err error) {
 	j.mu.Unlock()
 	isLastRecord := 0 < recordsEnd && recordsEnd <= tail
 	update := func(a Archive) error {
-		if isLastRecord { // afterwards the archive alone says where the log begins and ends
+		if isLastRecord { // trim the archive, because from now on it alone defines where the log begins and ends
 			if err := j.trim(s, a, func() {}); err != nil {
 				return err
 			}
@@ -137,8 +143,9 @@ func (j *Journal) noteDamage(err error) error {
 	return err
 }
 
-// trim deletes from the archive what is not in the log. The caller holds s.archiving, and may
-// release it in between, which is called after each piece.
+// trim deletes from the archive the entries that are no longer in the log. It works in pieces, and
+// calls between after each piece. The caller holds s.archiving; between may release that lock
+// temporarily.
 func (j *Journal) trim(s *stream, a Archive, between func()) error {
 	for piece := uint64(leastPieceEntries); ; between() {
 		if err := a.Settle(); err != nil {

@@ -18,16 +18,17 @@ const (
 // chunkBytes is the size of sequential reads and writes.
 const chunkBytes = 256 << 10
 
-// File is what a Journal is kept in. A write is durable when it returns nil. It has whole blocks,
-// which are also aligned in memory. Writes come one at a time, reads at any time.
+// File is the storage of a Journal. A write must be durable when it returns nil. The Journal writes
+// only whole blocks, from buffers that are block-aligned in memory. It makes one write at a time,
+// but may read at any time.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 }
 
-// Format writes an empty journal, whose ring has size bytes, rounded up to blocks. It writes all
-// zeros, so that later writes change no metadata of the file system.
+// Format writes an empty journal whose ring has size bytes, rounded up to whole blocks. It fills
+// the whole ring with zeros, so that later writes do not change any file system metadata.
 func Format(w io.Writer, size uint64) error {
 	size = wholeBlocks(size)
 	b := make([]byte, chunkBytes)
@@ -44,8 +45,8 @@ func Format(w io.Writer, size uint64) error {
 	return nil
 }
 
-// OpenFile opens a file of the operating system. Until the first write it needs only the permission
-// to read.
+// OpenFile opens a journal file on the file system. Write permission is not needed until the first
+// write.
 func OpenFile(path string) (File, error) {
 	reader, err := os.Open(path)
 	if err != nil {
@@ -67,7 +68,7 @@ func (f *osFile) WriteAt(b []byte, offset int64) (int, error) {
 		return n, err
 	}
 	// Some file systems refuse O_DIRECT when the file is opened, others when it is written.
-	_ = f.writer.Close() // may be nil
+	_ = f.writer.Close() // f.writer may be nil, which Close tolerates
 	f.writer, f.flags = nil, 0
 	return f.write(b, offset)
 }
@@ -85,11 +86,12 @@ func (f *osFile) write(b []byte, offset int64) (n int, err error) {
 }
 
 func (f *osFile) Close() error {
-	_ = f.writer.Close() // may be nil; all writes are synced
+	_ = f.writer.Close() // f.writer may be nil, and all its writes are already synced
 	return f.File.Close()
 }
 
-// ring reads and writes by position.
+// ring reads and writes the circular part of the file. A position counts all bytes ever written,
+// and is mapped to a file offset modulo size.
 type ring struct {
 	file     File
 	id, size uint64
@@ -107,14 +109,14 @@ func (r ring) wrap(call func([]byte, int64) (int, error), b []byte, position uin
 	return err
 }
 
-// maxRecords is the most bytes of records in one frame.
+// maxRecords returns the maximum total size of the records in one frame, in bytes.
 func (r ring) maxRecords() uint64 { return wholeBlocks(r.size/8) - frameHead }
 
-// scanner reads parts of the ring in rising order, with few system calls.
+// scanner reads parts of the ring in ascending order. It reads ahead to save system calls.
 type scanner struct {
 	ring     ring
-	limit    uint64 // nothing is read from here on
-	position uint64 // of buffer
+	limit    uint64 // the position at which reading ahead stops
+	position uint64 // the position of the first byte of buffer
 	buffer   []byte
 }
 

@@ -4,7 +4,8 @@ package journal
 
 import "os"
 
-// On macOS O_DSYNC does not flush the cache of the disk. File.Sync does.
+// directFlags is 0, so every write is followed by File.Sync. On macOS, File.Sync flushes the disk's
+// cache, whereas O_DSYNC does not.
 const directFlags = 0
 
 func prepareCache(*os.File) {}

@@ -19,7 +19,7 @@ const (
 	recordHead = 28
 	entryHead  = 25
 
-	magic = "kvjournl\x00\x00\x00\x01" // with the version
+	magic = "kvjournl\x00\x00\x00\x01" // the last four bytes are the format version
 )
 
 var errRecord = errors.New("a record is malformed")
@@ -43,7 +43,7 @@ func appendChecksum(b []byte) []byte { return binary.BigEndian.AppendUint32(b, c
 // hasChecksum reports whether the first n bytes are followed by their checksum.
 func hasChecksum(b []byte, n int) bool { return checksum(b[:n]) == binary.BigEndian.Uint32(b[n:]) }
 
-// frame is the header of one write.
+// frame is the header of a frame, which holds the records of one write to the ring.
 type frame struct {
 	id, position, tail uint64
 	length, checksum   uint32 // of the records
@@ -73,7 +73,8 @@ func newSpan(first, last uint64) span {
 
 func (s span) has(index uint64) bool { return index > 0 && s.first <= index && index <= s.last }
 
-// record is one change of a log.
+// record is one change to a replica's log: the new first and last index of the log, and any new
+// entries.
 type record struct {
 	stream uint64
 	span
@@ -110,7 +111,7 @@ type location struct {
 
 func (l location) end() uint64 { return l.position + uint64(l.length) }
 
-// decodeRecords calls each for the records in b, which is at the given position.
+// decodeRecords calls each for every record in b. position is the position of b in the ring.
 func decodeRecords(b []byte, position uint64, each func(stream uint64, log span, entries []location)) error {
 	end := position + uint64(len(b))
 	var entries []location
@@ -138,7 +139,7 @@ func decodeRecords(b []byte, position uint64, each func(stream uint64, log span,
 	return nil
 }
 
-// decode reads the entry from its bytes. out.Data is a part of b.
+// decode verifies and decodes the entry in b. out.Data points into b.
 func (l location) decode(b []byte, out *raft.Log) error {
 	if checksum(b) != l.checksum {
 		return errors.New("an entry fails its checksum")

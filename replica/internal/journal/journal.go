@@ -1,6 +1,7 @@
-// Package journal stores the newest Raft log entries of all replicas of a node in one ring file,
-// with one synchronous write for all that wait. Older entries move to an Archive of each replica.
-// README.md has the rules J1 to J6, and the format.
+// Package journal stores the newest Raft log entries of all replicas of a node in one file, which
+// is used as a ring buffer. A single synchronous write stores the entries of all waiting replicas.
+// Older entries are moved to each replica's Archive. README.md defines the terms, the rules J1 to
+// J6, and the file format.
 package journal
 
 import (
@@ -18,33 +19,33 @@ const (
 
 var errClosed = errors.New("the journal is closed")
 
-// Journal is safe for concurrent use. It has no goroutine for writes: a caller writes its own
-// record together with those that wait.
+// Journal is an open journal file. It is safe for concurrent use. It has no writer goroutine: one
+// of the callers writes its own record together with all other waiting records.
 type Journal struct {
 	ring       ring
 	openClosed OpenClosed
 	damage     atomic.Pointer[error]
 
-	mu      sync.Mutex // guards the rest, and the streams
-	changed sync.Cond  // a write or a checkpoint has ended
+	mu      sync.Mutex // guards the following fields, and the streams
+	changed sync.Cond  // signals that a write or a checkpoint has finished
 	streams map[uint64]*stream
 	queue   []*request
 	started bool
 	closed  bool
-	writing bool   // one goroutine is the writer
-	urgent  int    // callers of beginWriting; constant writes must not keep them waiting
-	buffer  []byte // the writer's
+	writing bool   // some goroutine currently has the role of the writer
+	urgent  int    // the number of goroutines waiting in beginWriting; they go first, so that ordinary writes cannot starve them
+	buffer  []byte // used only by the current writer
 
 	last      frame    // the newest durable frame
-	head      uint64   // its end
-	tail      uint64   // no record before it is needed; the next frame will say so
-	positions []uint64 // of the frames from tail on
+	head      uint64   // the position after that frame
+	tail      uint64   // no record before this position is needed; the next frame makes this value durable
+	positions []uint64 // the start positions of the frames from tail to head
 
 	checkpointing bool
-	checkpointErr error // of the last one
+	checkpointErr error // the result of the last checkpoint
 
 	marked    uint64
-	markBy    time.Time // zero: no mark is scheduled
+	markBy    time.Time // the latest time for writing the next mark; zero if no mark is scheduled
 	markTimer *time.Timer
 }
 
@@ -64,7 +65,7 @@ func (j *Journal) End() uint64 {
 	return j.head
 }
 
-// Damage returns an error once an entry could not be read. The node must end then.
+// Damage returns an error once an entry could not be read. The node must then stop.
 func (j *Journal) Damage() error {
 	if err := j.damage.Load(); err != nil {
 		return *err
@@ -72,15 +73,15 @@ func (j *Journal) Damage() error {
 	return nil
 }
 
-// write returns nil when the record is durable. After an error the log is as before, but the
-// record may count after a restart.
+// write appends a record, and returns nil once it is durable. After an error the log is unchanged
+// in this process, but the record may still take effect after a restart.
 func (j *Journal) write(r record) error {
 	own := &request{record: r}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.queue = append(j.queue, own)
 	for !own.done {
-		if j.writing || j.urgent > 0 { // rule J2
+		if j.writing || j.urgent > 0 { // only one frame is written at a time (rule J2)
 			j.changed.Wait()
 			continue
 		}
@@ -91,7 +92,8 @@ func (j *Journal) write(r record) error {
 	return own.err
 }
 
-// The callers of the following methods hold mu. Those that wait or write release it meanwhile.
+// The following methods must be called with mu held. Those that wait or write release mu
+// temporarily.
 
 func (j *Journal) beginWriting() {
 	j.urgent++
@@ -129,8 +131,9 @@ func (j *Journal) writeQueue() {
 	}
 }
 
-// awaitSpace waits until a frame fits (rule J4). One more block stays free for the empty frame that
-// names a new tail.
+// awaitSpace waits until a frame of the given size fits into the ring. Freed space may be reused
+// only after a durable frame has recorded the new tail (rule J4), so one extra block is always kept
+// free for an empty frame that does this.
 func (j *Journal) awaitSpace(size uint64) (err error) {
 	for err == nil && j.head+size+block > j.last.tail+j.ring.size {
 		if j.tail > j.last.tail {
@@ -156,14 +159,15 @@ func (j *Journal) writeFrame(requests []*request, length uint64) error {
 	f.encode(b)
 	err := j.ring.write(b, f.position)
 	j.mu.Lock()
-	if err != nil { // rule J1
+	if err != nil { // a frame takes effect only if it is durable (rule J1)
 		return err
 	}
 	j.scheduleMark()
 	return j.apply(f, records)
 }
 
-// blocks returns the writer's buffer. Large ones are rare, and are not kept.
+// blocks returns a block-aligned buffer for the writer. Small buffers are reused; large ones are
+// rarely needed, and are not kept.
 func (j *Journal) blocks(size uint64) []byte {
 	if size > 1<<20 {
 		return aligned(size)
@@ -174,7 +178,7 @@ func (j *Journal) blocks(size uint64) []byte {
 	return j.buffer[:size]
 }
 
-// apply changes the logs by a durable frame.
+// apply updates the in-memory state of the logs with the records of a durable frame.
 func (j *Journal) apply(f frame, records []byte) error {
 	j.last, j.head, j.positions = f, f.end(), append(j.positions, f.position)
 	return decodeRecords(records, f.position+frameHead, func(id uint64, log span, entries []location) {
@@ -188,7 +192,7 @@ func (j *Journal) scheduleMark() {
 		j.markBy = now.Add(markUnderLoad)
 	}
 	if j.markTimer != nil {
-		if wait := j.markBy.Sub(now); wait > 0 { // else the timer is due
+		if wait := j.markBy.Sub(now); wait > 0 { // otherwise the timer is already due, and must not be postponed
 			j.markTimer.Reset(min(markAfterIdle, wait))
 		}
 		return
@@ -220,8 +224,8 @@ func (j *Journal) writeMark() error {
 	return err
 }
 
-// Close closes the file. With moveAll it first moves all entries to their archives. An error loses
-// no entry.
+// Close closes the file. If moveAll is true, it first moves all entries to their archives. No entry
+// is lost if Close fails.
 func (j *Journal) Close(moveAll bool) (err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -82,8 +82,8 @@ func (j *Journal) loadFrames() error {
 	return nil
 }
 
-// findFrames returns all valid frame headers by position. Values of clients cannot look like one,
-// as clients do not know the id.
+// findFrames returns all valid frame headers in the ring, by position. A client cannot craft a
+// value that looks like a frame header, because clients do not know the journal's random id.
 func (r ring) findFrames() (map[uint64]frame, error) {
 	frames, s := map[uint64]frame{}, scanner{ring: r, limit: r.size}
 	for at := uint64(0); at < r.size; at += block {
@@ -128,8 +128,8 @@ func (s *scanner) records(f frame) ([]byte, error) {
 	return b, err
 }
 
-// Start makes durable what Load has read (rule J5). It must have succeeded before a Log is written,
-// or any of its entries is acknowledged. Further calls do nothing.
+// Start ensures that everything that Load has read is durable (rule J5). It must succeed before any
+// Log is written, and before any entry is acknowledged. Further calls do nothing.
 func (j *Journal) Start() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -141,8 +141,9 @@ func (j *Journal) Start() error {
 			return err
 		}
 	}
-	// This erases a failed frame that is on the disk but not in the page cache. In a full ring the
-	// block is free only now (rule J4).
+	// Erase the block after the last frame. It may hold a failed frame that reached the disk but is
+	// not visible in the page cache. This must come after the rewrite above, because in a full ring
+	// the block is free only once the last frame is durable (rule J4).
 	if err := j.ring.write(aligned(block), j.head); err != nil {
 		return err
 	}

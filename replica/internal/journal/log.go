@@ -9,14 +9,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stream is what the journal knows of one log. Journal.mu guards the first fields.
+// stream is the journal's state for the log of one replica. Journal.mu guards the fields up to
+// recordsEnd.
 type stream struct {
 	id      uint64
-	isKnown bool       // false: only the archive knows log and keep
-	log     span       // its indexes
-	keep    span       // what the archive may keep: log, and large entries that are being added
-	entries []location // those in the ring, by index
-	// end of the frame with the newest record; 0 if the archive alone is the log
+	isKnown bool       // log and keep come from a record; if false, they must be taken from the archive
+	log     span       // the first and last index of the log
+	keep    span       // the indexes that trim leaves in the archive: log, plus large entries that are being added
+	entries []location // the entries that are in the ring, sorted by index
+	// recordsEnd is the end position of the frame with the stream's newest record. It is 0 if the
+	// stream has no record, so that the archive alone defines the log.
 	recordsEnd uint64
 
 	archiving sync.Mutex // held while the archive is opened or written
@@ -42,16 +44,18 @@ func (s *stream) apply(log span, added []location, frameEnd uint64) {
 	s.isKnown, s.log, s.keep, s.recordsEnd = true, log, log, frameEnd
 }
 
-// Log is the raft.LogStore of one replica. It has no gaps: entries that do not follow its end
-// replace all others. A write that fails changes nothing, but may count after a restart. Writes
-// must come one at a time; reads and Trim may come at any time.
+// Log is the raft.LogStore of one replica. It never has gaps: storing entries that would leave a
+// gap discards all earlier entries. A failed write changes nothing in this process, but may take
+// effect after a restart. Writes must not be concurrent with each other; reads and Trim may be
+// called at any time.
 type Log struct {
 	journal *Journal
 	stream  *stream
 	older   raft.LogStore // the archive
 }
 
-// Open returns the log of a stream. No checkpoint uses the archive while open runs.
+// Open returns the log of a stream. It calls open to get the stream's archive, and guarantees that
+// no checkpoint uses the archive while open runs.
 func (j *Journal) Open(id uint64, open func() (Archive, error)) (*Log, error) {
 	j.mu.Lock()
 	s := j.stream(id)
@@ -69,8 +73,9 @@ func (j *Journal) Open(id uint64, open func() (Archive, error)) (*Log, error) {
 	return log, err
 }
 
-// Read returns the log of a stream, only for reading by one goroutine. As in raft-boltdb, its
-// GetLog uses the memory of out.Data again: a start reads all entries, and garbage would delay it.
+// Read returns a read-only log of a stream, for use by a single goroutine. Like raft-boltdb, its
+// GetLog reuses the memory of out.Data, because startup reads all entries and would be slowed down
+// by garbage collection.
 func (j *Journal) Read(id uint64, archive raft.LogStore) (raft.LogStore, error) {
 	log, err := j.newLog(id, archive)
 	return &reader{Log: log}, err
@@ -102,8 +107,8 @@ func (j *Journal) newLog(id uint64, archive raft.LogStore) (*Log, error) {
 	return &Log{j, s, archive}, nil
 }
 
-// Close moves all entries to the archive, which the caller may close afterwards. After an error
-// they are still in the journal.
+// Close moves all entries of the log to the archive, which the caller may close afterwards. If
+// Close fails, the entries remain in the journal.
 func (l *Log) Close() error {
 	l.journal.mu.Lock()
 	end := l.stream.recordsEnd
@@ -127,7 +132,8 @@ func (l *Log) FirstIndex() (uint64, error) { return l.span().first, nil }
 // LastIndex implements raft.LogStore.
 func (l *Log) LastIndex() (uint64, error) { return l.span().last, nil }
 
-// locate returns the zero location for an entry that is not in the ring.
+// locate returns the location of an entry in the ring, or the zero location if the entry is not in
+// the ring. isInLog reports whether the log has the entry at all.
 func (l *Log) locate(index uint64) (at location, isInLog bool) {
 	l.journal.mu.Lock()
 	defer l.journal.mu.Unlock()
@@ -140,7 +146,7 @@ func (l *Log) locate(index uint64) (at location, isInLog bool) {
 // GetLog implements raft.LogStore.
 func (l *Log) GetLog(index uint64, out *raft.Log) error { return l.get(index, out, new([]byte)) }
 
-// get may leave out.Data in the buffer.
+// get reads an entry. Afterwards out.Data may point into buffer.
 func (l *Log) get(index uint64, out *raft.Log, buffer *[]byte) error {
 	at, isInLog := l.locate(index)
 	if !isInLog {
@@ -152,7 +158,7 @@ func (l *Log) get(index uint64, out *raft.Log, buffer *[]byte) error {
 	*buffer = slices.Grow(*buffer, int(at.length))
 	b := (*buffer)[:at.length]
 	err := l.journal.ring.read(b, at.position)
-	if now, _ := l.locate(index); now != at { // its space may have been used again
+	if now, _ := l.locate(index); now != at { // the entry was moved or deleted during the read, so its space may have been overwritten
 		return l.get(index, out, buffer)
 	}
 	if err == nil {
@@ -183,7 +189,9 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	if r.size() <= l.journal.ring.maxRecords() {
 		return l.journal.write(r)
 	}
-	// Rule J6. The first record overwrites a failed one that may refer to entries in the archive.
+	// The entries are too large for a frame, so they go directly to the archive (rule J6). First
+	// write a record without entries. It overwrites any failed record, which after a restart might
+	// otherwise refer to the archive entries that are about to be replaced.
 	if err := l.setSpan(before); err != nil {
 		return err
 	}
@@ -211,8 +219,8 @@ func (l *Log) storeInArchive(r record) error {
 	return s.archive.StoreLogs(r.entries)
 }
 
-// DeleteRange implements raft.LogStore, for the beginning or the end of the log. It does not wait
-// for the archive: see Trim.
+// DeleteRange implements raft.LogStore. The range must be at the beginning or the end of the log.
+// It only writes a record to the journal; Trim deletes the entries from the archive later.
 func (l *Log) DeleteRange(low, high uint64) error {
 	switch now := l.span(); {
 	case now.last == 0 || low > high || high < now.first || low > now.last:
@@ -225,7 +233,8 @@ func (l *Log) DeleteRange(low, high uint64) error {
 	return errors.New("entries in the middle of a log cannot be deleted")
 }
 
-// Trim frees the space of deleted entries in the archive. Writes and checkpoints go on meanwhile.
+// Trim frees the space of deleted entries in the archive. Writes and checkpoints can continue while
+// it runs.
 func (l *Log) Trim() error {
 	s := l.stream
 	s.archiving.Lock()

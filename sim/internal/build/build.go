@@ -29,11 +29,12 @@ type Config struct {
 type Programs struct {
 	Node, Client []byte
 	Hash         string // SHA-256 of both in hexadecimal
-	// Blocks are what the coverage counters stand for, by file.
+	// Blocks has, for each source file, the blocks of statements that its coverage counters belong
+	// to.
 	Blocks map[string][]coverage.Block
 }
 
-// What is built.
+// These are the main packages of the two simulated programs.
 const (
 	node   = "./cmd/kvorum"
 	client = "./sim/internal/guest"
@@ -72,8 +73,8 @@ const (
 	reportInterval = 5 * time.Second
 )
 
-// While reports what is being done, again and again until done is called. The arguments are
-// formatted each time, by another goroutine.
+// While prints a progress message periodically until done is called. Another goroutine formats the
+// arguments anew for each message.
 func (c Config) While(format string, args ...any) (done func()) {
 	if c.Say == nil {
 		return func() {}
@@ -115,9 +116,12 @@ func toolchainEdits() map[string][]edit {
 	}
 }
 
-// again makes a call that the host answers with EBUSY once more, after the microseconds that came
-// in place of the count. A call that takes no time, and any on a socket, costs nothing more than a
-// comparison: asking the host before each would.
+// again returns an edit that lets the simulator delay a read or write. If the simulator answers the
+// call with EBUSY, the byte count holds a delay in microseconds. The goroutine sleeps for that
+// long, and then repeats the call with the bit diskWaited set in the descriptor.
+//
+// This way, calls without a delay and calls on sockets cost only one extra comparison. Asking the
+// simulator for a delay before each call would be slower.
 func again(call, count string) edit {
 	old := "\terrno := " + call + "\n"
 	return edit{old, old + "\tif errno == EBUSY {\n\t\tkvsimSleep(int64(" + count + ") * 1000)\n\t\terrno = " +
@@ -175,7 +179,8 @@ func diskSync(fd int) {
 
 `
 
-// toolchain writes the changed copies and returns original -> copy.
+// toolchain writes edited copies of the toolchain's source files. It returns an overlay that maps
+// each original path to its copy.
 func (c Config) toolchain(ctx context.Context) (map[string]string, error) {
 	command := exec.CommandContext(ctx, "go", "env", "GOROOT")
 	command.Dir = c.Root
@@ -212,7 +217,7 @@ func (c Config) toolchain(ctx context.Context) (map[string]string, error) {
 	return overlay, nil
 }
 
-// work is the directory that Work stands for.
+// work returns c.Work, or the default work directory if c.Work is empty.
 func (c Config) work() (string, error) {
 	if c.Work != "" {
 		return c.Work, nil
@@ -224,7 +229,8 @@ func (c Config) work() (string, error) {
 	return filepath.Join(cache, "kvorum", "wasmbuild"), nil
 }
 
-// writeOnce writes the file unless it is there: its path contains its hash.
+// writeOnce writes the file unless it already exists. An existing file has the right content,
+// because the path contains a hash of the content.
 func writeOnce(name, text string) error {
 	if _, err := os.Stat(name); err == nil {
 		return nil

@@ -17,8 +17,9 @@ import (
 // Module is the import path of the project.
 const Module = "github.com/kvorum/kvorum"
 
-// instrument returns an overlay with coverage counters in the program kvorum and the Go client, and
-// their blocks by file. Every build has them, so a seed of a campaign gives the same run alone.
+// instrument returns an overlay that adds coverage counters to the server and the Go client, and
+// the counters' blocks by file. Every build is instrumented, so that a seed gives the same run
+// whether it runs alone or in a campaign.
 func (c Config) instrument(ctx context.Context) (map[string]string, map[string][]coverage.Block, error) {
 	files, err := wasm.Files(ctx, c.sources(), node, Module+"/client/...")
 	if err != nil {

@@ -22,7 +22,7 @@ func Program(ctx context.Context, c Config, pkg string) ([]byte, error) {
 	return program(ctx, c, c.Overlay, pkg)
 }
 
-// program builds with sources in place of c.Overlay.
+// program is like Program, but uses the overlay sources instead of c.Overlay.
 func program(ctx context.Context, c Config, sources map[string]string, pkg string) ([]byte, error) {
 	linked, err := link(ctx, c, sources, pkg)
 	if err != nil {
@@ -64,8 +64,8 @@ func link(ctx context.Context, c Config, sources map[string]string, pkg string) 
 	return built, err
 }
 
-// last is the file with the last version of the program. The go command caches compiled packages,
-// but not linked programs.
+// last returns the path of the file that keeps the most recently linked version of a program. It is
+// needed because the go command caches compiled packages, but not linked programs.
 func (c Config) last(pkg string) (string, error) {
 	work, err := c.work()
 	if err != nil {
@@ -79,8 +79,8 @@ func (c Config) last(pkg string) (string, error) {
 	return filepath.Join(work, "linked-"+hex.EncodeToString(sum[:8])), nil
 }
 
-// readKept returns the program that keep has saved, or nil if there is none or if it is damaged.
-// The go command would only check its build id.
+// readKept returns the program that keep has saved, or nil if it is missing or damaged. It verifies
+// a checksum, because the go command checks only the build id and would reuse a damaged file.
 func readKept(name string) []byte {
 	b, err := os.ReadFile(name)
 	n := len(b) - sha256.Size

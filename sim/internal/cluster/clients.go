@@ -12,17 +12,17 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Clients starts the programs of clients and administrators.
+// Clients starts the VMs of clients and administrators.
 type Clients struct {
 	schedule     *schedule.Schedule
 	topology     *Topology
 	launcher     *Launcher
 	history      *History
-	Host         *vnet.Host // of all clients but administrators
+	Host         *vnet.Host // the host of all clients except administrators
 	Started      []*Client
 	InitClient   *Client                         // repeats 'cluster init' until there is a cluster
 	AdminClients int                             // number of administrators so far
-	OnAction     func(command string, c *Client) // if set, gets each administrator at its start
+	OnAction     func(command string, c *Client) // if set, called whenever an administrator's client starts
 }
 
 func Endpoints(nodes []*Node) string {
@@ -75,7 +75,8 @@ func (cs *Clients) Start(host *vnet.Host, endpoints string, args ...string) *Cli
 	return c
 }
 
-// LastOutput is the error message of the client.
+// LastOutput returns what the client wrote to standard error or, if it wrote nothing, a description
+// of its state.
 func (c *Client) LastOutput() string {
 	if said := strings.TrimSpace(c.Errors.String()); said != "" {
 		return said

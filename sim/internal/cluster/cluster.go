@@ -21,8 +21,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Cluster holds the parts of one run. Each part uses only parts above it. A Cluster is not safe for
-// concurrent use, but several can run at the same time.
+// Cluster holds the parts of one run. Each part depends only on the parts listed before it. A
+// Cluster is not safe for concurrent use, but several Clusters can run at the same time.
 type Cluster struct {
 	Schedule   *schedule.Schedule
 	Random     *rand.Rand // for choices that belong to no single fault
@@ -91,7 +91,7 @@ func (cl *Cluster) newNode(name string) *Node {
 	return n
 }
 
-// Close frees all VMs. Later failures do not count.
+// Close frees all VMs. Failures that are reported after Close are ignored.
 func (cl *Cluster) Close() {
 	cl.Journal.ended = true
 	for _, c := range cl.Clients.Started {
@@ -109,10 +109,11 @@ type Launcher struct {
 	Programs *Programs
 	timeline *timeline.Timeline
 	trace    *vm.Trace
-	Count    int // of VMs started so far
+	Count    int // number of VMs started so far
 }
 
-// AwaitClient runs the simulation until a client has ended, which it must do in time.
+// AwaitClient runs the simulation until client c has exited. It reports a failure if c is still
+// running after limit, or exits with a code other than 0.
 func (cl *Cluster) AwaitClient(c *Client, limit time.Duration) {
 	cl.Advance(cl.Timeline.Now().Add(limit), func() bool { return c.Done })
 	switch {
@@ -137,24 +138,26 @@ type Options struct {
 	Goroutines hash.Hash64 // gets every choice of the goroutine scheduler
 	// Until names an oracle: the run ends when it fails. Default: AnyOracle.
 	Until string
-	// Without names oracles that are switched off, to see whether others find the same bug
+	// Without names oracles to switch off, for example to see whether other oracles find the same
+	// bug.
 	Without []string
 	Find    []string // texts to look for in the log
 
-	Progress func(time.Duration) // if set, gets the simulated time in each simulated second
-	Failed   func(Failure)       // if set, gets each failure at once
+	Progress func(time.Duration) // if set, called with the simulated time once per simulated second
+	Failed   func(Failure)       // if set, called for each failure as soon as it occurs
 }
 
 // AnyOracle as Options.Until ends a run at its first failure.
 const AnyOracle = "*"
 
-// Programs are compiled. Any number of simulations can use them at the same time.
+// Programs holds the compiled programs of nodes and clients. Any number of simulations can use them
+// at the same time.
 type Programs struct {
 	Node, Client vm.Program
 	Hash         string
 }
 
-// Load compiles built programs.
+// Load compiles the WebAssembly programs in b with the engine e.
 func Load(ctx context.Context, e vm.Engine, b build.Programs) (*Programs, error) {
 	node, err := e.Load(ctx, b.Node)
 	if err != nil {
@@ -167,8 +170,8 @@ func Load(ctx context.Context, e vm.Engine, b build.Programs) (*Programs, error)
 	return &Programs{Node: node, Client: client, Hash: b.Hash}, nil
 }
 
-// skew sets each node's wall clock wrong, and lets its clocks run too fast or too slow, like real
-// clocks.
+// skew gives each node's wall clock a random offset, and makes the node's clocks run slightly fast
+// or slow, as real clocks do.
 func (cl *Cluster) skew() {
 	draw := cl.Schedule.Random("skew", 0)
 	for _, n := range cl.Topology.Nodes {

@@ -1,4 +1,4 @@
-// Package cluster is a simulated cluster: its nodes, clients, network and log. It offers what
-// faults do to a cluster and what oracles read from it, and imports neither. Start reading at
-// Cluster.
+// Package cluster is a simulated cluster: its nodes, clients, network and log. It provides the
+// operations that package faults uses to disturb a cluster and the state that package oracles
+// inspects, and imports neither package. Start reading at Cluster.
 package cluster

@@ -20,17 +20,17 @@ type Events struct {
 	schedule   *schedule.Schedule
 	timeline   *timeline.Timeline
 	topology   *Topology
-	Over       bool // the time of faults is over
+	Over       bool // the fault phase of the run has ended
 	waiting    []*Waiting
 	steps      []steps.Step
 	messages   []*MessageRule
-	Fate       vnet.Fate        // of the message that is being sent
-	Roles      map[string]*Node // by role in package steps: who had it last
-	EventShard int              // of the last event that a fault waited for
-	BusyShard  int              // of the last log entry
+	Fate       vnet.Fate        // what happens to the message that is being sent
+	Roles      map[string]*Node // for each role of package steps, the node that had it last
+	EventShard int              // the shard of the latest event that a fault waited for
+	BusyShard  int              // the shard of the latest proposed log entry
 }
 
-// Stop ends all waiting for good.
+// Stop ends the fault phase. No waiting function is called afterwards.
 func (ev *Events) Stop() { ev.Over, ev.waiting = true, nil }
 
 // Cancel undoes Await.
@@ -41,8 +41,8 @@ func (ev *Events) OnMessage(rule MessageRule) (end func()) {
 	return addRule(&ev.messages, &rule, func() {})
 }
 
-// Waiting is a function that is called when an event has occurred on a node, or on any node if node
-// is nil.
+// Waiting is a pending call of Await. Its function do is called when the event has occurred left
+// more times on the node, or on any node if node is nil.
 type Waiting struct {
 	event *schedule.Event
 	node  *Node
@@ -50,7 +50,8 @@ type Waiting struct {
 	do    func(on *Node)
 }
 
-// Await calls do once the event has occurred, and after it the event in Then.
+// Await calls do when the event e has occurred. If e.Then is set, it then also waits for that
+// second event on the same node before it calls do.
 func (ev *Events) Await(e *schedule.Event, do func(on *Node)) *Waiting {
 	if e.Then != nil {
 		then := *e.Then
@@ -103,7 +104,7 @@ func (ev *Events) occurred(n *Node, kind string, shard int, text string) {
 		}
 		ev.Cancel(q)
 		ev.Fate.Delay += time.Duration(q.event.Hold)
-		// later, because a VM cannot be crashed during its own system call
+		// Call the function later, because a VM cannot be crashed during its own system call.
 		ev.timeline.After(0, func() {
 			if !ev.Over {
 				ev.EventShard = shard
@@ -114,8 +115,8 @@ func (ev *Events) occurred(n *Node, kind string, shard int, text string) {
 	}
 }
 
-// watchesCalls reports whether a fault waits for system calls of the node. Checking every call
-// would be slow.
+// watchesCalls reports whether a fault waits for system calls of the node. Only such nodes report
+// their system calls, because reporting every call is slow.
 func (ev *Events) watchesCalls(n *Node) bool {
 	for i := range ev.schedule.Faults {
 		first := ev.schedule.Faults[i].On
@@ -131,20 +132,24 @@ func (ev *Events) watchesCalls(n *Node) bool {
 // AnyDiskCall is the kind of event for every access to the disk.
 const AnyDiskCall = "disk"
 
-// MessageRule is called when the message of a step is sent. A client is nil.
+// MessageRule is called when the message of a protocol step is sent. from or to is nil if that side
+// is a client.
 type MessageRule func(step string, from, to *Node)
 
-// takeFate returns the fate of the bytes that the tap has just seen.
+// takeFate returns and resets the fate (a delay or a connection reset) that faults have chosen for
+// the bytes that the tap has just seen.
 func (ev *Events) takeFate() (fate vnet.Fate) {
 	fate, ev.Fate = ev.Fate, vnet.Fate{}
 	return fate
 }
 
-// OnStep is the kind of event for the steps of package steps. It occurs on the node that takes the
-// step; for a request of a client, on the node that gets it.
+// OnStep is the kind of event for the protocol steps of package steps. The event occurs on the node
+// that takes the step. For a client's request, it occurs on the node that receives the request.
 const OnStep = "step"
 
-// signal notes who has which role, and begins the faults that wait for the steps of a signal.
+// signal handles a signal from the tap or from a node's log. For each protocol step that the signal
+// matches, it records which nodes have the step's roles, calls the message rules, and begins the
+// faults that wait for the step.
 func (ev *Events) signal(s tap.Signal) {
 	if ev.Over {
 		return

@@ -70,8 +70,8 @@ func (h *History) event(c *Client, line []byte) {
 	}
 }
 
-// beside reports whether an operation is in the same batch as the one before: both are from the
-// same client, and the first has not ended.
+// beside reports whether operation o is in the same batch as the previous operation. That is the
+// case if both are from the same client and the previous operation has not ended.
 func (h *History) beside(k openKey, o *lin.Operation) bool {
 	k.number--
 	i, open := h.open[k]
@@ -103,7 +103,7 @@ type ClockStop struct {
 	From, To int64
 }
 
-// reachedBy counts the situations that an operation shows when it ends.
+// reachedBy counts the probes (rare situations) that the result of operation o shows.
 func (h *History) reachedBy(o *lin.Operation) {
 	switch {
 	case o.Kind == lin.List:

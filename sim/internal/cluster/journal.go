@@ -21,12 +21,12 @@ type Journal struct {
 	options        Options
 	timeline       *timeline.Timeline
 	Trace          *vm.Trace
-	evidence       func() traceviewer.Evidence // for the failure that is being reported
+	evidence       func() traceviewer.Evidence // returns the evidence for the failure that is being reported
 	Failures       []Failure
 	failed         map[string]int // failures by oracle
 	Annotations    []lin.Annotation
 	Reached        map[string]int  // rare situations that occurred, by name
-	MemoryHash     hash.Hash       // of the memories of VMs that have ended for good
+	MemoryHash     hash.Hash       // hash of the memories of VMs that will not run again
 	ended          bool            // the run is over; later failures do not count
 	Stopped        bool            // the oracle Options.Until has failed
 	Found          map[string]bool // texts of Options.Find that were found
@@ -34,7 +34,7 @@ type Journal struct {
 	ViewerFailures []traceviewer.Failure // failures with their evidence
 }
 
-// Probes that campaigns are judged by.
+// These are the probes by which campaigns are judged.
 const (
 	ProbeLeader  = "another leader"
 	ProbeInstall = "InstallSnapshot sent"
@@ -46,20 +46,22 @@ type Failure struct {
 	Oracle string  `json:"oracle"`
 	At     float64 `json:"at"` // simulated time in seconds
 	Detail string  `json:"detail"`
-	// time of the error itself if the oracle found it later; 0: the same as At
+	// Since is the time of the error itself, if the oracle found the error only later. 0 means the
+	// same time as At.
 	Since float64 `json:"since,omitempty"`
 }
 
 // ShownAt is the simulated time of the error in seconds.
 func (f Failure) ShownAt() float64 { return cmp.Or(f.Since, f.At) }
 
-// maxFailures is the maximum number of failures that are kept for one oracle, so that one that
-// fails all the time does not hide the others.
+// maxFailures is the maximum number of failures that are kept for one oracle, so that an oracle
+// that fails all the time does not hide the others.
 const maxFailures = 20
 
 func (j *Journal) Fail(oracle, detail string) { j.FailSince(0, oracle, detail) }
 
-// FailSince is fail for an error that occurred at an earlier time; 0 means now.
+// FailSince is like Fail, but for an error that occurred at the earlier time since. If since is 0,
+// the error occurred now.
 func (j *Journal) FailSince(since timeline.Time, oracle, detail string) {
 	if j.ended || j.Stopped || j.failed[oracle] >= maxFailures || slices.Contains(j.options.Without, oracle) {
 		return
@@ -74,7 +76,7 @@ func (j *Journal) FailSince(since timeline.Time, oracle, detail string) {
 	j.LogEvent("FAIL %s: %s", oracle, detail)
 }
 
-// Reach counts a rare situation, see Probes.
+// Reach counts one occurrence of a probe, which is a rare situation. sim.Probes lists the probes.
 func (j *Journal) Reach(probe string) { j.Reached[probe]++ }
 
 // LogEvent writes a line to the log of the run and to the trace. Changing the text of a line
@@ -94,8 +96,8 @@ func (j *Journal) LogEvent(format string, args ...any) {
 // maxAnnotations limits the size of the report.
 const maxAnnotations = 1000
 
-// Annotate marks the current time in the report, for a node, or for all if node is "". Calling the
-// returned function makes it a period that ends at that time.
+// Annotate marks the current time in the report, for one node, or for all nodes if node is "".
+// Calling the returned function extends the mark to a period that ends at the time of that call.
 func (j *Journal) Annotate(kind, node, text string) (ends func()) {
 	if len(j.Annotations) == maxAnnotations {
 		return func() {}
@@ -116,7 +118,7 @@ func (j *Journal) log(who, text string) {
 	}
 }
 
-// record says for the trace viewer whether a state holds from now on.
+// record tells the trace viewer whether the state s holds from now on.
 func (j *Journal) record(s traceviewer.Subject, holds bool) {
 	j.Recorder.Set(int64(j.timeline.Elapsed()), s, holds)
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 )
 
-// refusesDisk reports whether a node with a damaged or foreign disk has ended as it should. It may
-// find the damage just when it is asked to stop.
+// refusesDisk reports whether the node has exited as it should with a damaged disk or another
+// node's disk: with code 1 and a message. This can also happen while the node is being asked to
+// stop.
 func (n *Node) refusesDisk(code int) bool {
 	return code == 1 && n.LastOutput != "" && (n.Swapped || n.Damage != "" && n.Damage != DamageWiped)
 }
 
-// Node is one host of the cluster, with replicas of several shards. Its program can stop and
-// start again; its disk and its clock stay.
+// Node is one host of the cluster, with replicas of several shards. Its process can stop and start
+// again, while its disk and its clock persist.
 type Node struct {
 	Name       string
 	Endpoint   string // URL of its API
@@ -26,36 +27,37 @@ type Node struct {
 	Disk       *disk.Disk
 	Clock      *vm.Clock
 	rate       float64     // speed of the clock without faults
-	VM         *vm.Machine // the running or the last program; nil before the first start
+	VM         *vm.Machine // the current or the most recent process; nil before the first start
 	StartCount int
 	Up         bool
-	IsOn       bool // the host was switched on for the first time
-	// the shards that it leads according to its log; it may not have committed anything yet
+	IsOn       bool // the host has been switched on; it stays set while the node is down
+	// Leads holds the shards that the node leads according to its log output. The node may not have
+	// committed anything in them yet.
 	Leads         map[int]bool
-	Broken        bool // until the end of the run; the checks ignore the node
+	Broken        bool // the node is out of service, and the checks ignore it
 	StopRequested bool // it was asked to stop, so it may exit
 	line          []byte
-	LastOutput    string // last line of the running program that is not in the format of the log
+	LastOutput    string // the process's latest line of output that is not a JSON log line
 
 	DownCount   int           // number of faults that keep the node down
-	PauseCount  int           // number of faults that pause the program
+	PauseCount  int           // number of faults that pause the process
 	FreezeCount int           // number of faults that stop its clock
 	FrozenAt    timeline.Time // when its clock stopped
 
 	clockPeriods []clockPeriod // since the start of the run
 	RefuseCount  int           // number of faults that make it refuse connections
-	// Until this time, a failed access to the disk is a valid reason for the program to exit or to
-	// stop late.
+	// DisturbedUntil is the time until which a failed disk access is a valid reason for the process
+	// to exit or to stop late.
 	DisturbedUntil timeline.Time
 	// Until this time, accesses to the disk hang. This may be after the end of the fault.
 	diskHangsUntil timeline.Time
 	excused        bool   // it was asked to stop during a fault, so it may stop late
 	Swapped        bool   // it has another node's disk
 	Damage         string // kind of damage on its disk that the node must detect; "": none
-	MustRefuse     bool   // the damage is such that the program must not even start to serve
+	MustRefuse     bool   // the damage is such that the node must not even start to serve
 	LacksJournal   bool   // its journal is damaged or gone, so no replica may start
-	OutsideCore    bool   // it is broken only until the core has recovered
-	Lost           bool   // it has died for good, and the cluster must replace it
+	OutsideCore    bool   // it is broken only until the healthy majority has recovered
+	Lost           bool   // it has died permanently, and the cluster must replace it
 	MayBeRemoved   bool   // an administrator has begun to remove it from the cluster
 	BeyondRaft     bool   // its disk has damage that Raft does not tolerate
 
@@ -76,7 +78,7 @@ func (n *Node) panicked() bool {
 	return strings.HasPrefix(n.LastOutput, goPanic) || strings.HasPrefix(n.LastOutput, goFatal)
 }
 
-// How the last message of a Go program begins if it ends with an error.
+// These are the prefixes of the message that Go prints when a process panics or has a fatal error.
 const (
 	goPanic = "panic: "
 	goFatal = "fatal error: "
@@ -90,10 +92,10 @@ func (n *Node) Preferred() uint64 {
 	return n.VM.Preferred()
 }
 
-// clockPeriod is a time in which a wall clock neither jumps nor changes its rate.
+// clockPeriod is a period in which a wall clock neither jumps nor changes its rate.
 type clockPeriod struct {
 	since timeline.Time
-	ahead time.Duration // of the correct time, at since
+	ahead time.Duration // how far the clock is ahead of the correct time when the period begins
 	rate  float64
 }
 
@@ -106,7 +108,8 @@ func (n *Node) NoteClock(now timeline.Time) {
 	n.clockPeriods = append(n.clockPeriods, clockPeriod{now, n.Clock.Ahead(now), n.Clock.Rate()})
 }
 
-// clockMargin widens a span of time, because a running VM is ahead of the timeline.
+// clockMargin is added to both ends of a time span when clock errors are looked up, because the
+// time of a running VM can be ahead of the timeline.
 const clockMargin = 500 * time.Millisecond
 
 // DataDir is the directory with all data of a node.
@@ -115,8 +118,8 @@ const DataDir = "data"
 // JournalPath is the file with the newest log entries of all replicas of a node.
 const JournalPath = DataDir + "/" + nodedisk.JournalName
 
-// DamageWiped is the kind of damage of an empty disk.
+// DamageWiped is the value of Node.Damage for a disk that was wiped.
 const DamageWiped = "wiped"
 
-// IsDamaged reports whether the disk has damage that the node must detect by itself.
+// IsDamaged reports whether the node's disk is damaged, lost, or belongs to another node.
 func (n *Node) IsDamaged() bool { return n.HasLostDisk() || n.Swapped }

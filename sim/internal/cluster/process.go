@@ -18,7 +18,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// join is the value of --join: normally the addresses of the first nodes.
+// join returns the value of the node's --join flag, normally the addresses of the nodes that create
+// the cluster.
 func (s *Supervisor) join(n *Node) string {
 	var list []string
 	for _, first := range s.topology.Founders() {
@@ -35,7 +36,7 @@ func (s *Supervisor) args(n *Node) []string {
 		fmt.Sprintf("--advertise-api=%s:%d", n.Name, APIPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, PeerPort),
 		fmt.Sprint("--memory-quota=", s.schedule.Quota(n.Name)), "--journal-bytes=262144", "--log-format=json", "--log-level=debug"}
 	if s.schedule.IsSecured() {
-		// The keys are for the monitor.
+		// The tap needs the TLS session keys to decrypt the traffic between nodes.
 		args = append(args, "--log-peer-keys")
 	} else {
 		args = append(args, "--insecure")
@@ -56,7 +57,7 @@ func (s *Supervisor) args(n *Node) []string {
 // clusterSecret is the content of schedule.SecretFile.
 const clusterSecret = "5ec2e7000000000000000000000000000000000000000000000000000000001d\n"
 
-// Start starts the program.
+// Start starts the node's process.
 func (s *Supervisor) Start(n *Node) {
 	n.StartCount++
 	n.Up, n.StopRequested, n.line, n.LastOutput = true, false, nil, ""
@@ -115,12 +116,12 @@ func (s *Supervisor) readOutput(n *Node, b []byte) {
 func (s *Supervisor) readLogLine(n *Node, line []byte) {
 	var entry struct {
 		Level, Msg string
-		Shard      *int   // of the replica that the line is about
-		Replica    string // its id in Raft, if the line names it
+		Shard      *int   // the shard of the replica that the line is about
+		Replica    string // the replica's Raft id, if the line names it
 	}
 	if json.Unmarshal(line, &entry) != nil {
 		if !n.panicked() && !bytes.HasPrefix(line, []byte(tryHelp)) {
-			n.LastOutput = string(line) // of a panic, keep the first line
+			n.LastOutput = string(line) // after a panic, this stays the first line of the panic
 		}
 		s.events.occurred(n, OnLog, NoShard, string(line))
 		return
@@ -154,7 +155,7 @@ func (s *Supervisor) readLogLine(n *Node, line []byte) {
 	s.events.occurred(n, OnLog, NoShard, string(line))
 }
 
-// readReplicaLog reads a message of the node's replica of a shard.
+// readReplicaLog tracks leadership from a log message of the node's replica of a shard.
 func (s *Supervisor) readReplicaLog(n *Node, shard int, message string) {
 	switch message {
 	case "entering leader state":
@@ -180,8 +181,9 @@ func (s *Supervisor) goroutines(name string, startCount int) *rand.Rand {
 	return rand.New(rand.NewPCG(s.schedule.GoroutineSeed, s.schedule.Random("goroutines/"+name, startCount).Uint64()))
 }
 
-// createdCluster is the oracle "one cluster". A cluster that never had a leader may be lost with
-// the disk of its proposer.
+// createdCluster implements the oracle "one cluster": it fails if a second cluster is created. A
+// second cluster is allowed as long as no shard has had a leader, because the first cluster may
+// have been lost together with the disk of the node that created it.
 func (s *Supervisor) createdCluster(by *Node) {
 	if s.createdClusters++; s.createdClusters > 1 && len(s.topology.Leaders) > 0 {
 		s.journal.Fail("one cluster", fmt.Sprintf("%s has created a second cluster", by.Name))

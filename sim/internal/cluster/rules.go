@@ -30,8 +30,8 @@ type Rules struct {
 	Clocks     []*ClockRule
 }
 
-// disturbedFor is how long after a failed access to the disk a node may exit because of it, or stop
-// late. It is longer than all of the node's own timeouts for the disk.
+// disturbedFor is how long after a failed disk access a node may exit, or stop late, because of
+// that failure. It is longer than all of the node's own disk timeouts.
 const disturbedFor = 10 * time.Second
 
 // IsDisturbed reports whether a fault is a valid reason for the node to stop late or with an error.
@@ -55,8 +55,8 @@ func (rs *Rules) IsDisturbed(n *Node) bool {
 	return now < n.DisturbedUntil || n.PauseCount > 0 || now < n.diskHangsUntil
 }
 
-// setLinks gives each connection between two hosts its own delay and its own chance of losing
-// packets. So messages that are sent at the same time arrive at different times, and a fault leaves
+// setLinks gives each link between two hosts its own delay and its own tendency to lose packets.
+// Messages that are sent at the same time therefore arrive at different times, and a fault leaves
 // some followers one entry behind and others thousands.
 func (rs *Rules) setLinks() {
 	draw, loss := rs.schedule.Random("links", 0), rs.schedule.Random("frailty", 0)
@@ -95,7 +95,7 @@ type DiskRule struct {
 type CPURule struct {
 	Node       *Node
 	Slowness   float64              // factor for the CPU time of system calls; 0: no change
-	Late       func() time.Duration // returns the delay of each timer
+	Late       func() time.Duration // returns how late the next timer fires
 	Unfairness float64              // chance of an unfair choice, see vm.Machine.Unfair
 	Newest     bool
 }
@@ -174,7 +174,7 @@ func (rs *Rules) applyDiskRules(n *Node) {
 	}
 }
 
-// applyCPURules applies the active rules to the running program.
+// applyCPURules applies the active CPU rules to the node's running process.
 func (rs *Rules) applyCPURules(n *Node) {
 	if !n.Up {
 		return
@@ -212,7 +212,7 @@ func (rs *Rules) applyClockRules(n *Node) {
 			grain = max(grain, r.Grain)
 		}
 	}
-	if rate > 0 { // also with several rules, the error is at most MaxDrift
+	if rate > 0 { // limit the error to MaxDrift, even if several rules add up
 		rate = min(max(rate, 1-MaxDrift), 1+MaxDrift)
 	}
 	n.Clock.SetGrain(grain)

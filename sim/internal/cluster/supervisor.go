@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Supervisor starts and stops the programs of nodes, and reads their output. A node that several
-// faults keep down starts when the last of them ends.
+// Supervisor starts and stops the processes of nodes, and reads their output. If several faults
+// keep a node down, the node starts when the last of them ends.
 type Supervisor struct {
 	schedule        *schedule.Schedule
 	random          *rand.Rand
@@ -59,7 +59,7 @@ func (s *Supervisor) Restart(n *Node) {
 	}
 }
 
-// CountLoss counts the situations that a power loss has caused.
+// CountLoss counts the probes for the data that a power loss has destroyed.
 func (s *Supervisor) CountLoss(loss disk.Loss) {
 	if loss.Writes > 0 || loss.Names > 0 {
 		s.journal.Reach(ProbeLoss)
@@ -69,7 +69,8 @@ func (s *Supervisor) CountLoss(loss disk.Loss) {
 	}
 }
 
-// supervise starts a node again after a while if its program has exited, as an init system does.
+// supervise restarts a node one to three seconds after its process has exited, as an init system
+// does.
 func (s *Supervisor) supervise(n *Node) {
 	startCount := n.StartCount
 	s.timeline.After(time.Second+time.Duration(s.random.Int64N(int64(2*time.Second))), func() {
@@ -115,8 +116,8 @@ func (s *Supervisor) stopped(n *Node, code int) {
 	s.Restart(n)
 }
 
-// exitedUnexpectedly is called when a process has exited by itself. This is an error unless a fault
-// is a valid reason. With a valid reason, the process must exit with code 1 and a message.
+// exitedUnexpectedly is called when a process has exited without being asked to. This is a failure
+// unless a fault justifies the exit. Even then, the process must exit with code 1 and a message.
 func (s *Supervisor) exitedUnexpectedly(n *Node, code int, err error) {
 	detail := fmt.Sprintf("%s exited with code %d: %s", n.Name, code, n.LastOutput)
 	if err != nil {
@@ -182,8 +183,8 @@ func (s *Supervisor) exited(n *Node, code int, err error) {
 	s.exitedUnexpectedly(n, code, err)
 }
 
-// Crash ends the program. With power, the node also loses what was not synced and all network
-// state; otherwise the process was only killed.
+// Crash ends the node's process. If power is set, the machine loses power: it loses all network
+// state, and unsynced data according to plan. Otherwise only the process is killed.
 func (s *Supervisor) Crash(n *Node, power bool, plan disk.Plan) disk.Loss {
 	if !n.Up {
 		return disk.Loss{}
@@ -203,7 +204,7 @@ func (s *Supervisor) Crash(n *Node, power bool, plan disk.Plan) disk.Loss {
 	return loss
 }
 
-// LossyPlan says which unsynced data a power loss destroys.
+// LossyPlan returns the usual probabilities with which a power loss destroys unsynced data.
 func LossyPlan() disk.Plan {
 	return disk.Plan{KeepAll: 0.2, KeepNone: 0.3, Subset: 0.5, Torn: 0.5, Garbage: 0.3, Names: true}
 }
@@ -217,7 +218,7 @@ func (s *Supervisor) PowerOff(n *Node) (up func()) {
 	return func() { s.AllowStart(n) }
 }
 
-// WipeDisk keeps the node without power until up is called, and empties its disk.
+// WipeDisk cuts the node's power and empties its disk. The node stays off until up is called.
 func (s *Supervisor) WipeDisk(n *Node) (up func()) {
 	up = s.PowerOff(n)
 	n.Disk.Wipe()

@@ -25,7 +25,7 @@ type Topology struct {
 	Nodes    []*Node
 	Router   *Node                     // nil without Schedule.Router; not one of Nodes
 	Leaders  map[int]*Node             // by shard: the node that last became leader
-	Elected  map[Replica]time.Duration // when it last became leader
+	Elected  map[Replica]time.Duration // when each replica last became leader
 }
 
 // SetReplicas is the fault that changes the number of voters.
@@ -41,7 +41,8 @@ func (t *Topology) MayLoseDisk(n *Node) bool {
 	for _, other := range t.Nodes {
 		others[other] = other != n
 	}
-	// Five voters may become three, and nobody knows yet which two disks are damaged.
+	// The number of voters may shrink from five to three, and the cluster does not know which disks
+	// are damaged. Both damaged disks could end up among the three voters, so allow only one.
 	if t.schedule.HasFault(SetReplicas) && slices.ContainsFunc(t.Nodes, (*Node).HasLostDisk) {
 		return false
 	}
@@ -54,8 +55,8 @@ func (t *Topology) MayLoseDisk(n *Node) bool {
 	return true
 }
 
-// ShardOf is the shard that answered an operation, or for one without an answer the first shard of
-// its key.
+// ShardOf returns the shard that answered an operation. If the operation got no answer, it returns
+// the shard that owned the key when the cluster was created.
 func (t *Topology) ShardOf(o *lin.Operation) int {
 	if o.Receipt != nil {
 		return int(o.Receipt.Shard)
@@ -65,7 +66,7 @@ func (t *Topology) ShardOf(o *lin.Operation) int {
 	return slices.IndexFunc(function.FirstPlaces(uint32(t.schedule.Shards)), func(owned store.PlaceSet) bool { return owned.Has(place) })
 }
 
-// Founders are the nodes that create the cluster; the others are spare ones.
+// Founders returns the nodes that create the cluster, which are all nodes except the spares.
 func (t *Topology) Founders() []*Node { return t.Nodes[:t.schedule.Nodes] }
 
 // Present lists the nodes that were switched on.
@@ -78,7 +79,7 @@ func (t *Topology) Present() (list []*Node) {
 	return list
 }
 
-// Alive lists the nodes that were switched on and are not broken for good.
+// Alive lists the nodes that were switched on and are not marked as broken.
 func (t *Topology) Alive() []*Node {
 	return slices.DeleteFunc(t.Present(), func(n *Node) bool { return n.Broken })
 }
@@ -95,8 +96,9 @@ func (t *Topology) Node(name string) *Node {
 	return nil
 }
 
-// WallClockErrors is a workload.WallClockErrors. A frozen node answers nothing, so its clock does
-// not count.
+// WallClockErrors returns the smallest and the largest amount by which any node's wall clock was
+// ahead between from and to. It implements workload.WallClockErrors. Periods in which a node was
+// frozen are ignored, because a frozen node answers nothing.
 func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duration) {
 	least, most = math.MaxInt64, math.MinInt64
 	for _, n := range t.Nodes {
@@ -119,8 +121,8 @@ func (r Replica) Image() (nodedisk.Image, error) {
 	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(wire.Shard(r.Shard))), files[JournalPath])
 }
 
-// firstVoters returns the names of the nodes with the first replicas of each shard of a new
-// cluster. Later the cluster moves replicas by itself.
+// firstVoters returns, for each shard of a new cluster, the names of the nodes that hold its
+// initial voters. The cluster may move replicas later.
 func firstVoters(s *schedule.Schedule) map[wire.Shard][]string {
 	var places []placement.Node
 	for i := range s.Nodes {
@@ -134,7 +136,7 @@ func firstVoters(s *schedule.Schedule) map[wire.Shard][]string {
 	return voters
 }
 
-// Replica names a replica: a node can have one of each shard.
+// Replica identifies a replica by its shard and node. A node has at most one replica of each shard.
 type Replica struct {
 	Shard int
 	Node  *Node
@@ -161,7 +163,7 @@ func (t *Topology) NodesOf(ids []string) (list []*Node) {
 	return list
 }
 
-// ShardNumbers returns the numbers of all shards, also of those that a split has made.
+// ShardNumbers returns the numbers of all shards, including those created by splits.
 func (t *Topology) ShardNumbers() (list []int) {
 	for _, shard := range t.tap.Shards() {
 		list = append(list, int(shard))
@@ -182,7 +184,8 @@ func (t *Topology) ShardsOf(n *Node) (list []int) {
 	return list
 }
 
-// HasMajority reports whether the nodes in the set with a good disk are a majority of each shard.
+// HasMajority reports whether the nodes in set that still have a good disk form a majority of the
+// voters of every shard.
 func (t *Topology) HasMajority(set map[*Node]bool) bool {
 	return !slices.ContainsFunc(t.ShardNumbers(), func(shard int) bool { return !IsMajority(set, t.Voters(shard)) })
 }
@@ -197,7 +200,7 @@ func IsMajority(set map[*Node]bool, all []*Node) bool {
 	return good > len(all)/2
 }
 
-// AllReplicas returns the replicas of all shards that vote.
+// AllReplicas returns the voting replicas of all shards.
 func (t *Topology) AllReplicas() (list []Replica) {
 	for _, shard := range t.ShardNumbers() {
 		for _, n := range t.Voters(shard) {
@@ -219,7 +222,8 @@ func ShardOfPath(path string) int {
 // RouterName is the name of the host that runs 'kvorum router'.
 const RouterName = "router"
 
-// EntryPoints are the hosts that clients use: the router, if there is one, and the first nodes.
+// EntryPoints returns the hosts that clients use: the router, if there is one, and the nodes that
+// create the cluster.
 func (t *Topology) EntryPoints() []*Node {
 	if t.Router == nil {
 		return t.Founders()

@@ -56,7 +56,8 @@ func blocksOf(set *token.FileSet, file *ast.File) (blocks []Block) {
 	return blocks
 }
 
-// statementsOf returns the statements directly in a node. The clauses of a switch are none.
+// statementsOf returns the statements directly contained in a node. The clauses of a switch or
+// select do not count as statements.
 func statementsOf(node ast.Node) []ast.Stmt {
 	switch node := node.(type) {
 	case *ast.CaseClause:
@@ -75,7 +76,8 @@ func statementsOf(node ast.Node) []ast.Stmt {
 	return nil
 }
 
-// startOfBody is where the first nested statements begin, or the end if there are none.
+// startOfBody returns the position of the first nested block in a statement, or the statement's end
+// if it has none.
 func startOfBody(statement ast.Stmt) token.Pos {
 	for node := range ast.Preorder(statement) {
 		if body, ok := node.(*ast.BlockStmt); ok {

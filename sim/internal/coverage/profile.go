@@ -9,10 +9,11 @@ import (
 	"slices"
 )
 
-// Profile says which blocks were executed. Both maps are by the names given to Instrument.
+// Profile says which blocks were executed. Both maps are keyed by the file names given to
+// Instrument.
 type Profile struct {
 	Blocks   map[string][]Block
-	Counters map[string][]byte // a file that no program contains is missing
+	Counters map[string][]byte // has no entry for a file that is not linked into any program
 }
 
 // Count is a number of statements, and how many of them were executed.
@@ -21,7 +22,7 @@ type Count struct {
 	Statements int `json:"statements"`
 }
 
-// Percent is from 0 to 100.
+// Percent returns the percentage of the statements that were executed.
 func (c Count) Percent() float64 { return 100 * float64(c.Covered) / float64(max(1, c.Statements)) }
 
 // Total is the sum of all packages.

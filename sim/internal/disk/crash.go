@@ -10,11 +10,12 @@ import (
 type Plan struct {
 	KeepAll  float64 // chance that all unsynced changes survive
 	KeepNone float64 // chance that none survives
-	// Chance, in all other cases, that any of the changes survive instead of only the first ones.
-	// In half of these cases the last change survives.
+	// Subset is the chance, if neither of the above applies, that an arbitrary subset of the
+	// changes survives instead of a prefix. In half of these cases the subset is made to include
+	// the last change.
 	Subset  float64
 	Torn    float64 // chance that only some sectors of the last surviving write are written
-	Garbage float64 // chance that the next sector then has random bytes, if the write changes it
+	Garbage float64 // chance that a torn write leaves random bytes in the first unwritten sector, if it would have changed that sector
 	Names   bool    // created, renamed and removed names can be lost too; otherwise all survive
 }
 
@@ -88,7 +89,8 @@ func (n *node) keepSome(p Plan, draw *rand.Rand, l *Loss) (lost int) {
 		return len(n.pending)
 	}
 	if draw.Float64() < p.Subset {
-		// The last write often refers to earlier ones, so it is a hard test to lose only these.
+		// In half of the cases, always keep the last write. It often refers to earlier writes, so
+		// keeping it while losing those is a hard test.
 		sure := len(n.pending) - draw.IntN(2)
 		for i, c := range n.pending {
 			if i != sure && draw.IntN(2) == 0 {
@@ -109,8 +111,9 @@ func (n *node) keepSome(p Plan, draw *rand.Rand, l *Loss) (lost int) {
 	return len(n.pending) - keep
 }
 
-// maybeTorn cuts off the end of a write at the boundary of a sector, by chance. Sectors have fixed
-// positions in the file, so the first and the last piece of a write may be short.
+// maybeTorn, with probability p.Torn, cuts off the end of a write at a sector boundary. Sectors
+// have fixed positions in the file, so the first and the last piece of a write may be shorter than
+// a sector.
 func (n *node) maybeTorn(c change, p Plan, draw *rand.Rand, l *Loss) change {
 	first := SectorBytes - int(c.offset%SectorBytes)
 	if c.bytes == nil || len(c.bytes) <= first || draw.Float64() >= p.Torn {
@@ -121,7 +124,7 @@ func (n *node) maybeTorn(c change, p Plan, draw *rand.Rand, l *Loss) change {
 	end := first + SectorBytes*draw.IntN(sectors)
 	torn := change{offset: c.offset, bytes: append([]byte(nil), c.bytes[:end]...)}
 	next, old := c.bytes[end:min(end+SectorBytes, len(c.bytes))], n.durable[min(int(c.offset)+end, len(n.durable)):]
-	if draw.Float64() < p.Garbage && !bytes.HasPrefix(old, next) { // as rule J5 of the journal assumes
+	if draw.Float64() < p.Garbage && !bytes.HasPrefix(old, next) { // rule J5 of the journal assumes that a sector that the write does not change stays intact
 		for range next {
 			torn.bytes = append(torn.bytes, byte(draw.Uint32()))
 		}

@@ -70,7 +70,8 @@ func (d *Disk) Files(directory string) (list []Entry) {
 	return list
 }
 
-// Put makes a durable file in the root directory, unless there is one. Watch does not see it.
+// Put creates a durable file in the root directory, unless the file already exists. It does not
+// call Watch.
 func (d *Disk) Put(name string, content []byte) {
 	if d.root.names[name] != nil {
 		return

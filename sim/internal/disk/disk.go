@@ -69,15 +69,15 @@ type Verdict struct {
 	// Maximum number of bytes that a successful read or write handles; the program must then ask
 	// for the rest. 0 means all.
 	Short int
-	// A failing sync drops the changes: a later sync succeeds but does not save them either. Linux
-	// behaves like this (known as fsyncgate).
+	// Dropped makes a failing sync discard the changes, so that a later sync succeeds without
+	// saving them. Linux behaves like this (known as fsyncgate).
 	Dropped    bool
 	NotDurable bool // a sync or write reports success, but its data never becomes durable
 	// If set, a successful write becomes durable at this offset instead of its own.
 	MisdirectTo *int64
 
-	// Alter, if set, changes the bytes that a successful read returns; the file stays as it is. At
-	// the end of a file it gets no bytes.
+	// Alter, if set, changes the bytes that a successful read returns; the file itself is
+	// unchanged. For a read at the end of the file, p is empty.
 	Alter func(p []byte)
 }
 
@@ -109,8 +109,9 @@ type change struct {
 type naming struct {
 	name string
 	node *node
-	// The two changes of one rename have the same number. Within a directory they become durable
-	// together; between two directories, the sync of each directory saves its own.
+	// pair is the same number for the two changes of one rename. Within one directory, both changes
+	// become durable together. If the rename is between two directories, syncing each directory
+	// saves only that directory's change.
 	pair int
 }
 
@@ -316,7 +317,8 @@ type Entry struct {
 	Info
 }
 
-// entries is sorted by name, because the order of a Go map would make runs differ.
+// entries lists a directory sorted by name, because the iteration order of a Go map would make runs
+// differ.
 func (n *node) entries() []Entry {
 	list := make([]Entry, 0, len(n.names))
 	for _, name := range slices.Sorted(maps.Keys(n.names)) {

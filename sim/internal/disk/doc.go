@@ -2,10 +2,10 @@
 // destroy.
 //
 // A change first exists only in the cache, which is what a running program sees. Sync makes the
-// changes of a file or directory durable. Crash simulates a power loss: of the changes that were
-// not synced it keeps all, none, the first ones or any of them, as a Plan says, and the last write
-// may be incomplete. A new, renamed or removed name is a change of its directory and needs a sync
-// of the directory.
+// changes of a file or directory durable. Crash simulates a power loss. According to a Plan, it
+// keeps all, none, a prefix or an arbitrary subset of the unsynced changes, and it may leave a
+// write incomplete. Creating, renaming or removing a name is a change of the directory, and needs a
+// sync of the directory.
 //
 // Start reading at Disk; crash.go simulates the power loss.
 package disk

@@ -5,8 +5,8 @@ type File struct {
 	disk *Disk
 	node *node
 	path string
-	// For each sync that has begun and not ended: the number of changes, since the file was
-	// created, that it must make durable.
+	// marks has one element for each sync that has begun and not ended: the number of changes,
+	// counted since the file was created, that the sync must make durable.
 	marks []uint64
 }
 
@@ -164,8 +164,8 @@ func (f *File) Truncate(size int64) Errno {
 	return 0
 }
 
-// BeginSync notes the changes that the next Sync must make durable. A sync takes time, and it does
-// not cover what is written in between.
+// BeginSync records which changes the next Sync must make durable. A sync takes time, and does not
+// cover what is written between BeginSync and Sync.
 func (f *File) BeginSync() { f.marks = append(f.marks, f.node.changes()) }
 
 // changes is the number of changes since the file or directory was created.

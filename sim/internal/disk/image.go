@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Durable returns the files that would certainly survive a power loss now, by path. The bytes are
-// not copied, as a journal is large: they are valid until the disk changes.
+// Durable returns, by path, the files that would certainly survive a power loss now. The contents
+// are not copied, because a journal is large, so they are valid only until the disk changes.
 func (d *Disk) Durable() map[string][]byte {
 	files := map[string][]byte{}
 	walk(d.root, "", true, func(name string, n *node) {

@@ -10,7 +10,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// The classes that make a cluster move and split shards by itself, or keep it from that.
+// Fill makes the cluster move or split shards automatically, by writing a lot of data. AutoSplitOff
+// turns automatic splits off for a while.
 const (
 	Fill         = "fill"
 	AutoSplitOff = "auto-split-off"
@@ -24,7 +25,7 @@ func fillClass() class {
 			return schedule.Fault{Nodes: []string{d.NodeName()}, Bytes: d.Count(32<<10, 100<<10), For: d.Schedule.Duration}
 		},
 		inject: func(inj *injection) func() {
-			if inj.Schedule.Workload.Has(workload.FeatureRestore) { // it needs an empty cluster
+			if inj.Schedule.Workload.Has(workload.FeatureRestore) { // a restore needs an empty cluster
 				return nil
 			}
 			return inj.adminAction(fmt.Sprint("fill ", firstShardOf(inj), " ", inj.fault.Bytes), inj.Topology.Present(), true)
@@ -32,7 +33,8 @@ func fillClass() class {
 	}
 }
 
-// firstShardOf is one with a replica on the node of a fault; 0 if there is none.
+// firstShardOf returns the first shard that has a replica on one of the fault's nodes, or 0 if
+// there is none.
 func firstShardOf(inj *injection) int {
 	for _, n := range inj.nodes {
 		if shards := inj.Topology.ShardsOf(n); len(shards) > 0 {
@@ -57,8 +59,9 @@ func autoSplitOffClass() class {
 	}
 }
 
-// drawCapacities gives some seeds nodes of different sizes, or shards that split by themselves. Its
-// random numbers are its own, so a change here keeps other seeds.
+// drawCapacities gives some seeds nodes with different memory quotas, or settings that make shards
+// split automatically. It uses its own random number generator, so that a change here does not
+// change the rest of any schedule.
 func drawCapacities(s *schedule.Schedule, actions []schedule.Fault) (list []schedule.Fault) {
 	d := &schedule.Drawer{Rand: rand.New(rand.NewPCG(s.Seed, 0xca9)), Schedule: s}
 	grows := slices.ContainsFunc(actions, func(f schedule.Fault) bool { return f.ID == "new-node" })
@@ -92,8 +95,9 @@ func drawAutoSplitOff(d *schedule.Drawer) []schedule.Fault {
 	return []schedule.Fault{{ID: AutoSplitOff, At: d.Share(0.1, 0.5), For: d.Share(0.2, 0.5)}}
 }
 
-// drawFullNode adds a small node, and fills it so far that it must give a shard away. No write is
-// refused: what is left is enough for the other clients.
+// drawFullNode adds a node with a small memory quota, and fills that node until the cluster must
+// move a replica away from it. Enough of the quota remains for the other clients, so no write is
+// refused.
 func drawFullNode(d *schedule.Drawer) []schedule.Fault {
 	const large, small = 1536 << 10, 1 << 20
 	s := d.Schedule

@@ -8,7 +8,7 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Tier says what a cluster must do with a fault.
+// Tier says how a cluster must handle a fault.
 type Tier string
 
 // The tiers of the fault model, see ARCHITECTURE.md, "Fault model".
@@ -20,20 +20,21 @@ const (
 
 // class is one kind of fault, and how it is caused.
 type class struct {
-	line string // for kvsim faults
+	line string // the description that 'kvsim faults' prints
 	tier Tier
-	draw func(d *schedule.Drawer) schedule.Fault // the fault's parameters; the caller sets At
+	draw func(d *schedule.Drawer) schedule.Fault // generates the fault's parameters; the caller sets At
 	// inject begins the fault and returns the function that ends it, or nil if nothing has to end.
-	// It calls countEffect when the fault really had an effect. For some this is known only at the
-	// end.
+	// It calls countEffect when the fault has really had an effect, which for some faults is known
+	// only when they end.
 	inject func(inj *injection) (end func())
-	// lasts: a node outside the core may keep the fault until the run is over. Such a fault stops
-	// the node, cuts it off or fills its disk, so the other nodes must continue without it. A fault
-	// that only makes a node slow does not last, because that node could stay leader.
+	// lasts is set if a node outside the healthy majority may keep the fault while that majority
+	// recovers. Such a fault stops the node, cuts it off or fills its disk, so the other nodes must
+	// continue without it. It is not set for faults that only make a node slow, because a slow node
+	// could remain the leader.
 	lasts bool
 }
 
-// Class describes a fault class to people.
+// Class is the human-readable description of a fault class.
 type Class struct {
 	ID, Line string
 	Tier     Tier
@@ -59,20 +60,20 @@ func ClassesOf(tier Tier) (ids []string) {
 }
 
 // CommonClasses lists the ids of the tolerated classes that test a replicated store hardest: they
-// separate a leader from its followers, or make a node lose memory or unsynced data. Most seeds
-// draw some of them.
+// separate a leader from its followers, or make a node lose its memory or its unsynced data. Most
+// seeds include some of them.
 func CommonClasses() []string {
 	return []string{"crash-on-event", "cut-on-event", "deposed-minority", "error-on-event", "freeze", "isolate", "kill", "late-connection", "late-snapshot", "left-behind", "partition", "pause-leader", "power", "stall-cut", "stall-on-event", "suspend", "transfer-cut", "transfer-lag"}
 }
 
-// CreationClasses lists the ids of the classes that few seeds have while the nodes create their
-// cluster.
+// CreationClasses lists the ids of the classes that a few seeds inject while the nodes are creating
+// their cluster.
 func CreationClasses() []string {
 	return []string{"late-start", "kill", "power", "power-cluster", "partition", "isolate", "pause", "reset"}
 }
 
-// LastingClasses lists the ids of the classes that a node outside the core may keep until the run
-// is over.
+// LastingClasses lists the ids of the classes that a node outside the healthy majority may keep
+// while that majority recovers.
 func LastingClasses() (ids []string) {
 	all := classes()
 	for _, id := range slices.Sorted(maps.Keys(all)) {
@@ -83,7 +84,8 @@ func LastingClasses() (ids []string) {
 	return ids
 }
 
-// DrawFault draws a fault of the class.
+// DrawFault generates random parameters for a fault of the given class. It returns false if the
+// class is unknown.
 func DrawFault(id string, d *schedule.Drawer) (schedule.Fault, bool) {
 	c, ok := classes()[id]
 	if !ok {
@@ -120,7 +122,8 @@ func LeftOut() []Class {
 	}
 }
 
-// FeatureOfClass is the feature that a fault of the class counts as, or "".
+// FeatureOfClass returns the feature as which package overlap counts a fault of the given class, or
+// "" if there is none.
 func FeatureOfClass(id string) overlap.Feature {
 	switch {
 	case diskFaults()[id].inject != nil:

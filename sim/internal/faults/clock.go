@@ -176,8 +176,8 @@ func freeze(inj *injection) func() {
 	return inj.freezeNodes(inj.nodes)
 }
 
-// freezeNodes stops nodes together with their clocks. When the last such fault of a node ends, its
-// wall clock jumps to the correct time.
+// freezeNodes stops nodes together with their clocks, until goOn is called. When the last freeze of
+// a node ends, its wall clock jumps forward by the time for which the node was frozen.
 func (inj *injection) freezeNodes(nodes []*cluster.Node) (goOn func()) {
 	began := inj.Timeline.Now()
 	var ends []func()
@@ -205,9 +205,9 @@ func (inj *injection) freezeNodes(nodes []*cluster.Node) (goOn func()) {
 // inFlightTime is the time in which the last messages of a frozen VM arrive and are answered.
 const inFlightTime = 50 * time.Millisecond
 
-// suspend freezes VMs. Amount is the number of seconds at the end of the fault in which the
-// connections to the other nodes return, each direction separately. The fault counts if data had to
-// wait for that.
+// suspend freezes VMs and holds back their traffic with the other nodes. The VMs resume Amount
+// seconds before the fault ends. During that remaining time, each direction of each connection is
+// released at a random moment. The fault counts as effective if any data was held back.
 func suspend(inj *injection) func() {
 	goOn := inj.freezeNodes(inj.nodes)
 	var late []*vnet.Held
@@ -258,11 +258,14 @@ func suspend(inj *injection) func() {
 	}
 }
 
-// deposedTime is for how long a deposed minority runs: until the longest lease of a leader is over.
+// deposedTime is how long a deposed minority runs after it is unfrozen. It equals the longest
+// leader lease that a seed can have.
 const deposedTime = schedule.Duration(time.Second)
 
-// deposeMinority freezes the nodes so that their timers tell them nothing. Only the count of
-// witnesses then keeps them from answering linearizable reads.
+// deposeMinority cuts off and freezes the leader and a minority of the voters, together with all
+// other nodes outside the remaining majority. Because the nodes are frozen, no timer tells them
+// that a new leader may have been elected. After they resume, only the rule that a majority must
+// confirm each read keeps them from answering linearizable reads with stale data.
 func deposeMinority(inj *injection) func() {
 	if len(inj.nodes) == 0 {
 		return nil

@@ -19,7 +19,8 @@ func (inj *injection) crash(nodes []*cluster.Node, power bool, plan disk.Plan) (
 	})
 }
 
-// The modes of crashes: only the process ends, or the power fails.
+// The modes of a crash. With byKill only the process ends. With byPower the machine loses power, so
+// unsynced data may be lost.
 const (
 	byKill  = "kill"
 	byPower = "power"
@@ -119,7 +120,8 @@ func crashFaults() map[string]class {
 }
 
 func drawTornFrame(d *schedule.Drawer) schedule.Fault {
-	// Small records fit into the sector of the frame's header, and cannot be torn.
+	// Use large values, because a small record fits into the same sector as the frame's header and
+	// so cannot be torn.
 	d.Schedule.Workload.ValueBytes = max(d.Schedule.Workload.ValueBytes, 8*disk.SectorBytes)
 	on := &schedule.Event{Kind: "write", Node: d.NodeName(), Match: journalFile, Count: 3 + d.IntN(6)}
 	return schedule.Fault{On: on, Again: 8, For: d.Between(50*time.Millisecond, 200*time.Millisecond)}
@@ -163,7 +165,7 @@ func drawHostCall(d *schedule.Drawer) *schedule.Event {
 	return &schedule.Event{Kind: c.name, Node: d.NodeName(), Count: int(d.Count(1, c.most))}
 }
 
-// hostCall is a system call, and how often a node may make it in a short run.
+// hostCall is a system call, with an estimate of how often a node makes it in a short run.
 type hostCall struct {
 	name string
 	most int64
@@ -181,8 +183,9 @@ func hostCalls() []hostCall {
 	}
 }
 
-// drawDiskCallAfterMessage returns a Raft message, followed by one of the next accesses to the
-// disk. At that time, the node is storing something because of the message.
+// drawDiskCallAfterMessage returns a two-part event: a Raft message, and then one of the node's
+// next disk accesses. At that moment the node is probably storing something in response to the
+// message.
 func drawDiskCallAfterMessage(d *schedule.Drawer) *schedule.Event {
 	e, file := drawMessage(d), drawLogFile(d)
 	if d.IntN(3) == 0 { // the term and the vote are stored one after the other
@@ -215,8 +218,8 @@ func crashLoop(inj *injection) func() {
 	}
 }
 
-// crashInRecovery crashes nodes, starts them after 100 ms, and crashes each again at its disk
-// access number Bytes.
+// crashInRecovery crashes nodes and starts them after 100 ms. It then crashes each node again at
+// its n-th disk access, where n is the fault's Bytes.
 func crashInRecovery(inj *injection) func() {
 	c := inj.scenario()
 	up := inj.crashAs(inj.fault.Mode, inj.nodes)

@@ -21,14 +21,15 @@ func hostsOf(nodes []*cluster.Node) map[*vnet.Host]bool {
 	return hosts
 }
 
-// amongNodes limits covers to the links between nodes of the cluster, without clients.
+// amongNodes restricts the link predicate covers to links between nodes, so that the clients' links
+// are not affected.
 func (inj *injection) amongNodes(covers func(a, b *vnet.Host) bool) func(a, b *vnet.Host) bool {
 	clients := inj.Clients.Host
 	return func(a, b *vnet.Host) bool { return a != clients && b != clients && covers(a, b) }
 }
 
-// degrade changes the conditions of links for a while. The fault counts if effect has grown on
-// them.
+// degrade applies change to the links selected by covers, until end is called. effect reads a
+// counter of a link. The fault counts as effective if that counter has grown on any of the links.
 func (inj *injection) degrade(covers func(a, b *vnet.Host) bool, change func(*vnet.Conditions), effect func(*vnet.Link) int64) (end func()) {
 	var links []*vnet.Link
 	for _, a := range inj.Network.Hosts() {
@@ -49,13 +50,13 @@ func (inj *injection) degrade(covers func(a, b *vnet.Host) bool, change func(*vn
 
 func packetsCut(l *vnet.Link) int64 { return l.Carried.Stopped }
 
-// cut stops all packets on links.
+// cut drops all packets on the links selected by covers.
 func (inj *injection) cut(covers func(a, b *vnet.Host) bool) (end func()) {
 	return inj.degrade(covers, func(c *vnet.Conditions) { c.Cut = true }, packetsCut)
 }
 
-// crossing covers the links that leave a group of hosts (mode out), those that lead into it (in),
-// or both.
+// crossing returns a predicate that selects the links that leave a group of hosts (mode "out"), the
+// links that lead into the group (mode "in"), or both (any other mode).
 func crossing(group map[*vnet.Host]bool, mode string) func(a, b *vnet.Host) bool {
 	return func(a, b *vnet.Host) bool {
 		return mode != "in" && group[a] && !group[b] || mode != "out" && group[b] && !group[a]
@@ -127,8 +128,8 @@ func cutFaults() map[string]class {
 	}
 }
 
-// cutByPlace gives the n nodes random numbers from 0, and cuts the links for which cut returns
-// true.
+// cutByPlace numbers the n nodes from 0 in random order. It then cuts the link from node a to node
+// b if cut(a, b, n) is true.
 func (inj *injection) cutByPlace(cut func(a, b, n int) bool) (end func()) {
 	place, list := map[*vnet.Host]int{}, inj.Topology.Nodes
 	for i, k := range inj.draw.Perm(len(list)) {

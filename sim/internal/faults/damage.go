@@ -20,7 +20,7 @@ func damageFaults() map[string]class {
 	draw := func(d *schedule.Drawer) schedule.Fault {
 		return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 4*time.Second), Amount: d.Float64(), Mode: d.Of(logFile, logFile, journalFile, journalFile, "snapshots", "identity.json", nodeRecord, "")}
 	}
-	// atRest crashes a node, damages its disk, and starts it.
+	// atRest returns a class that crashes a node, damages its disk, and starts the node again.
 	atRest := func(line string, tier Tier, damage func(n *cluster.Node, inj *injection) string) class {
 		return class{line: line, tier: tier, draw: draw, inject: func(inj *injection) func() { return inj.damageWhileDown(damage) }}
 	}
@@ -92,7 +92,7 @@ func flipRecord(n *cluster.Node, inj *injection) string {
 	name := cluster.DataDir + "/" + nodeRecord
 	text := n.Disk.Durable()[name]
 	if !bytes.Contains(text, []byte(`"created": true`)) {
-		return "" // a field that is false may be missing
+		return "" // a field that is false may be missing, so damage to its name need not be detected
 	}
 	bit := []uint{0, 1, 2, 3, 4, 6, 7}[inj.draw.IntN(7)]
 	n.MustRefuse = n.Disk.Flip(name, int64(inj.fault.Amount*float64(len(text))), bit)
@@ -111,8 +111,9 @@ func flipBit(n *cluster.Node, inj *injection) string {
 	return "a bit of " + e.Name + " flipped"
 }
 
-// drawJournalOffset skips zeros, as most of them are padding. It also skips the bytes whose damage
-// looks like a torn write: that is outside the fault model.
+// drawJournalOffset returns the offset of a random byte of the journal to damage. It skips zero
+// bytes, because most of them are padding. It also skips bytes whose damage would look like a torn
+// write, because such damage is outside the fault model.
 func drawJournalOffset(file []byte, inj *injection) (offset int64, ok bool) {
 	j, err := nodedisk.ReadJournal(file)
 	if err != nil {
@@ -139,7 +140,8 @@ func lacksJournal(n *cluster.Node) bool {
 	})
 }
 
-// pickFile returns a random file of the node, one of those that the mode names if there are any.
+// pickFile returns a random non-empty data file of the node whose path contains the fault's Mode.
+// It returns false if there is none.
 func pickFile(n *cluster.Node, inj *injection) (disk.Entry, bool) {
 	var some []disk.Entry
 	for _, e := range n.Disk.Files(cluster.DataDir) {
@@ -225,7 +227,8 @@ func oldImage(inj *injection) func() {
 	}
 }
 
-// fakeSuccess makes calls succeed without an effect. A power loss at the end destroys their data.
+// fakeSuccess makes disk calls of the given kind report success without making their data durable.
+// A power loss at the end of the fault destroys that data.
 func (inj *injection) fakeSuccess(kind disk.Kind) (end func()) {
 	return inj.failSilently(func(_ *cluster.Node, c disk.Call) (disk.Verdict, bool) {
 		return disk.Verdict{NotDurable: true}, c.Kind == kind && inj.draw.Float64() < inj.fault.Amount
@@ -242,7 +245,7 @@ func (inj *injection) failSilently(call func(*cluster.Node, disk.Call) (disk.Ver
 	inj.nodes = []*cluster.Node{n}
 	stop := inj.failCalls(func(c disk.Call) (disk.Verdict, bool) {
 		if !n.BeyondRaft && !inj.Topology.MayLoseDisk(n) {
-			return disk.Verdict{}, false // only the disk of the first such call is affected
+			return disk.Verdict{}, false // check again, because another node may have lost its disk since the fault began
 		}
 		v, decided := call(n, c)
 		n.BeyondRaft = n.BeyondRaft || decided
@@ -254,8 +257,8 @@ func (inj *injection) failSilently(call func(*cluster.Node, disk.Call) (disk.Ver
 	}
 }
 
-// misdirect writes to a wrong place. Bytes is the number of the affected write among those to the
-// files that the mode names.
+// misdirect makes one write go to a wrong offset in its file. It affects the n-th write to a file
+// whose path contains the fault's Mode, where n is the fault's Bytes.
 func misdirect(inj *injection) (end func()) {
 	left := inj.fault.Bytes
 	return inj.failSilently(func(n *cluster.Node, c disk.Call) (disk.Verdict, bool) {
@@ -265,7 +268,7 @@ func misdirect(inj *injection) (end func()) {
 		info, _ := n.Disk.Stat(c.Path)
 		to := anotherSector(inj, c, info.Size)
 		if left--; left > 0 || to == c.Offset {
-			left = max(left, 1) // if there is no other place, try the next write
+			left = max(left, 1) // if no other offset was found, try the next write
 			return disk.Verdict{}, false
 		}
 		left = 0
@@ -274,8 +277,8 @@ func misdirect(inj *injection) (end func()) {
 	})
 }
 
-// anotherSector returns a random other sector of the file with enough space for the write, or the
-// write's own offset if there is none.
+// anotherSector returns the offset of a random sector of the file at which the write fits. It
+// returns the write's own offset if there is no such sector.
 func anotherSector(inj *injection, c disk.Call, size int64) int64 {
 	sector := drawSector(inj)
 	places := (size-int64(c.Bytes))/sector + 1
@@ -285,7 +288,8 @@ func anotherSector(inj *injection, c disk.Call, size int64) int64 {
 	return inj.draw.Int64N(places) * sector
 }
 
-// drawSector returns a size: 512 bytes, or 4096 as on newer disks, which is also a page of bbolt.
+// drawSector returns a random sector size: 512 bytes, or 4096 bytes, which is the sector size of
+// newer disks and also bbolt's page size.
 func drawSector(inj *injection) int64 { return disk.SectorBytes << (3 * inj.draw.IntN(2)) }
 
 const wipedFirstNode = "wiped-first-node"
@@ -304,7 +308,7 @@ func creationFaults() map[string]class {
 func wipeFirstNode(inj *injection) (end func()) {
 	inj.nodes = inj.Topology.Founders()[:1]
 	if admin := inj.Clients.InitClient; len(inj.Topology.Leaders) == 0 || admin != nil && !admin.Done {
-		return nil // an init that reaches a node with only itself in --join does create a cluster
+		return nil // a pending 'cluster init' could reach the wiped node, whose --join names only itself, and rightly create a second cluster
 	}
 	start := wipe(inj)
 	if start == nil {

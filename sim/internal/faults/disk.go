@@ -10,7 +10,8 @@ import (
 )
 
 func diskFaults() map[string]class {
-	// failing returns a class in which calls fail. Amount is the chance for each call.
+	// failing returns a class in which disk calls fail. The fault's Amount is the probability that
+	// a call fails.
 	failing := func(line string, call func(inj *injection) func(disk.Call) (disk.Verdict, bool)) class {
 		return class{
 			line: line, tier: Tolerated,
@@ -27,7 +28,7 @@ func diskFaults() map[string]class {
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				f := schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 15*time.Second), Amount: time.Duration(d.Between(2*time.Millisecond, time.Second)).Seconds(), Mode: d.Of("sync", "sync", "read", "write")}
 				if f.Mode != "sync" {
-					f.Amount /= 10 // there are many more of them than syncs
+					f.Amount /= 10 // reads and writes are much more frequent than syncs
 				}
 				return f
 			},
@@ -104,8 +105,8 @@ func diskFaults() map[string]class {
 	}
 }
 
-// failCalls decides the results of disk accesses for a while. It counts each access that it
-// changes.
+// failCalls lets call decide the results of the nodes' disk accesses, until end is called. Each
+// access that call decides counts as an effect of the fault.
 func (inj *injection) failCalls(call func(disk.Call) (disk.Verdict, bool)) (end func()) {
 	counted := func(c disk.Call) (disk.Verdict, bool) {
 		v, decided := call(c)
@@ -136,7 +137,7 @@ func (inj *injection) delayCalls(delay func(disk.Kind) time.Duration) (end func(
 	return allOf(ends)
 }
 
-// slowDisk makes the calls in Mode slower. The default is sync.
+// slowDisk slows down the kind of disk call that the fault's Mode names. The default is sync.
 func slowDisk(inj *injection) func() {
 	slow := cmp.Or(inj.fault.Mode, disk.Sync.String())
 	return inj.delayCalls(func(kind disk.Kind) time.Duration {
@@ -158,7 +159,7 @@ func diskStall(inj *injection) func() {
 	})
 }
 
-// syncError makes one sync fail. Bytes is its number, from 1.
+// syncError makes the n-th sync fail, where n is the fault's Bytes and counts from 1.
 func syncError(inj *injection) func() {
 	left := inj.fault.Bytes
 	return inj.failCalls(func(c disk.Call) (disk.Verdict, bool) {

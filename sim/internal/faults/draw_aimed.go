@@ -11,8 +11,8 @@ import (
 
 func oneOf[T any](d *schedule.Drawer, values ...T) T { return values[d.IntN(len(values))] }
 
-// drawProtocol returns a protocol that runs in the seed. It prefers those that only some seeds
-// have, and those with many steps.
+// drawProtocol returns a random protocol that runs in this seed. It prefers protocols that only
+// some seeds use, and protocols with many steps.
 func drawProtocol(d *schedule.Drawer) steps.Protocol {
 	isUsed := func(name string) bool { return d.Schedule.Workload.Has(name) || d.Schedule.HasFault(name) }
 	var weighted []steps.Protocol
@@ -31,7 +31,7 @@ func drawProtocol(d *schedule.Drawer) steps.Protocol {
 	return oneOf(d, weighted...)
 }
 
-// DrawAimed draws one or two faults for a protocol that the schedule uses.
+// DrawAimed generates one or two faults that are aimed at a protocol that the schedule uses.
 func DrawAimed(d *schedule.Drawer) []schedule.Fault {
 	p := drawProtocol(d)
 	switch draw := d.IntN(12); {
@@ -40,15 +40,15 @@ func DrawAimed(d *schedule.Drawer) []schedule.Fault {
 	case draw < 5 && p.Frequent:
 		return drawUnreliableProtocol(d, p)
 	case draw > 9:
-		if on := drawHeldRequest(d); on != nil { // its sender fails, so others must complete its work
+		if on := drawHeldRequest(d); on != nil { // kill the request's sender, so that other nodes must complete its work
 			return []schedule.Fault{{ID: "crash-on-event", Mode: byKill, On: on, At: d.Share(0.15, 0.6), For: d.Share(0.02, 0.1), Again: 1}}
 		}
 	}
 	return drawAtStep(d, p)
 }
 
-// drawHeldRequest returns an event that holds back a request between nodes for one of the seed's
-// features, or nil if these have none.
+// drawHeldRequest returns an event that delays a node-to-node request used by one of the seed's
+// features. It returns nil if those features use no such request.
 func drawHeldRequest(d *schedule.Drawer) *schedule.Event {
 	var byProtocol [][]steps.Step
 	for _, p := range steps.Protocols() {
@@ -87,8 +87,9 @@ func drawAtStep(d *schedule.Drawer, p steps.Protocol) (list []schedule.Fault) {
 	return list
 }
 
-// drawAtEvent returns a fault for roles of the protocol, or an action of an administrator, which
-// makes two protocols meet.
+// drawAtEvent generates a fault that begins at the event on. It is either a fault of the nodes that
+// have certain roles in protocol p, or an administrator's action, which makes a second protocol run
+// at the same time as p.
 func drawAtEvent(d *schedule.Drawer, p steps.Protocol, on schedule.Event) schedule.Fault {
 	f := schedule.Fault{On: &on, Nodes: drawRoles(d, p), For: d.Between(300*time.Millisecond, 3*time.Second), Again: oneOf(d, 0, 0, 1)}
 	f.ID = d.Of("crash-on-event", "crash-on-event", "crash-on-event", "cut-on-event", "cut-on-event", "pause", "stall-on-event", "error-on-event", "transfer-leader", "snapshot", "split")
@@ -113,7 +114,8 @@ func drawAtEvent(d *schedule.Drawer, p steps.Protocol, on schedule.Event) schedu
 	return f
 }
 
-// drawRoles returns none, which means the node of the event, or one or two.
+// drawRoles returns up to two random roles to which a fault applies. An empty list means the node
+// on which the event occurs.
 func drawRoles(d *schedule.Drawer, p steps.Protocol) (list []string) {
 	roles := slices.Concat(p.Roles(), p.Roles(), []string{"leader:" + eventShard, "follower:" + eventShard, "leader:0", "leader:" + newestShard})
 	for range oneOf(d, 0, 0, 1, 1, 2) {

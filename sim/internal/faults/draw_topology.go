@@ -10,12 +10,13 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// actionTime is how long a drawn action of an administrator waits for its reply.
+// actionTime is how long a generated action of an administrator waits for its reply.
 const actionTime = schedule.Duration(3 * time.Second)
 
-// DrawTopology draws what administrators do in a seed. As with the features of a workload, a seed
-// has few kinds of this, and some seeds have much of one kind. With grow, shards split and replicas
-// move in every seed. It also sets the nodes, zones, router and bound clients of the schedule.
+// DrawTopology generates the actions of administrators for a seed. As with the features of a
+// workload, each seed gets only a few kinds of actions, and some seeds get many actions of one
+// kind. If grow is set, shards always split and replicas always move. DrawTopology also sets the
+// schedule's nodes, zones, router and bound clients.
 func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 	s := d.Schedule
 	if grow {
@@ -42,16 +43,16 @@ func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
 	for range oneOf(d, 1, 2, 3, 5) {
 		f := schedule.Fault{ID: "split", At: d.Share(0.2, 0.85), Mode: d.Of(busyShard, busyShard, newestShard, d.ShardName()), Amount: drawSplitBy(d), For: actionTime}
-		if on := drawHeldRequest(d); on != nil && d.IntN(2) == 0 { // it arrives after its shard has split
+		if on := drawHeldRequest(d); on != nil && d.IntN(2) == 0 { // the delayed request arrives after its shard has split
 			f.On, f.Mode, f.At = on, eventShard, d.Share(0.2, 0.7)
 			list = append(list, f)
 			continue
 		}
 		list = append(list, f)
 		switch d.IntN(6) {
-		case 0: // a router refuses a second split as soon as it knows of the first one
+		case 0: // request both splits at once, because a router refuses the second as soon as it knows of the first
 			list = append(list, f)
-		case 1, 2: // a node misses the split, and goes on with its old slot table
+		case 1, 2: // a node misses the split and continues with its old slot table
 			list = append(list, schedule.Fault{ID: d.Of("isolate", "kill"), At: f.At - d.Share(0, 0.03), For: d.Share(0.1, 0.25), Nodes: []string{"follower:" + f.Mode}})
 		}
 	}
@@ -66,7 +67,8 @@ func drawNewNodes(d *schedule.Drawer, count int, latest float64) (list []schedul
 	return list
 }
 
-// drawMoves lets nodes join, and others leave. A second departure must often be refused.
+// drawMoves generates actions that add nodes and make one or two others leave. The cluster often
+// has to refuse the second departure.
 func drawMoves(d *schedule.Drawer) []schedule.Fault {
 	list, at := drawNewNodes(d, oneOf(d, 1, 1, 1, 2), 0.2), d.Share(0.2, 0.45)
 	for i := range oneOf(d, 1, 1, 2) {
@@ -90,8 +92,9 @@ func drawWipedDisk(d *schedule.Drawer) []schedule.Fault {
 	return []schedule.Fault{f}
 }
 
-// drawRestartsFromSnapshots makes replicas take their state from a snapshot, their own or that of
-// their leader. Then they lead, so that clients see what the snapshot lacks.
+// drawRestartsFromSnapshots makes replicas load their state from a snapshot, either their own or
+// one that the leader sends. It then transfers the leadership, to the receiver of the snapshot if
+// there is one, so that clients notice anything that the snapshot lacks.
 func drawRestartsFromSnapshots(d *schedule.Drawer) (list []schedule.Fault) {
 	const step = schedule.Duration(300 * time.Millisecond)
 	for range oneOf(d, 1, 2, 3) {
@@ -113,8 +116,9 @@ func drawHandovers(d *schedule.Drawer) (list []schedule.Fault) {
 	return list
 }
 
-// drawSequences draws situations that independent faults rarely make in a short run, given the
-// actions of administrators. Its random numbers are its own, so a change here keeps other seeds.
+// drawSequences generates sequences of faults that independent random faults rarely produce in a
+// short run. actions are the administrators' actions that the seed already has. It uses its own
+// random number generator, so that a change here does not change the rest of any schedule.
 func drawSequences(s *schedule.Schedule, actions []schedule.Fault) []schedule.Fault {
 	d := &schedule.Drawer{Rand: rand.New(rand.NewPCG(s.Seed, 0x5e9)), Schedule: s}
 	has := func(ids ...string) bool {
@@ -125,10 +129,11 @@ func drawSequences(s *schedule.Schedule, actions []schedule.Fault) []schedule.Fa
 	case s.Nodes < schedule.UsualReplicas || has("new-node", "wiped-disk", wipedFirstNode): // members change
 		return nil
 	case s.Core && (s.Workload.Has(workload.FeatureEvents) || s.Workload.Has("watches")):
-		// It lasts beyond the duration, because a replica ends its watches only after 10 s.
+		// The isolation lasts beyond the schedule's duration, because an isolated replica ends its
+		// watches only after 10 s.
 		return []schedule.Fault{{ID: "isolate", Mode: "both", Nodes: []string{d.NodeName()}, At: d.Share(0.6, 0.7), For: s.Duration}}
 	case hasManyReads && d.IntN(3) > 0, d.IntN(10) == 0:
-		s.Workload.Bound = s.Nodes // other clients leave a node that is cut off
+		s.Workload.Bound = s.Nodes // bind a client to each node, because unbound clients avoid a node that is cut off
 		return oneOf(d, drawDeposedLeaders, drawDeposedLeaders, drawLongIsolation)(d)
 	case s.Shards > 1 && d.IntN(10) == 0:
 		return drawReturningReplica(d)
@@ -136,8 +141,9 @@ func drawSequences(s *schedule.Schedule, actions []schedule.Fault) []schedule.Fa
 	return nil
 }
 
-// drawDeposedLeaders lets leaders get requests while they do not know of their successors. Without
-// a handover, a leader that is cut off steps down before another one is elected.
+// drawDeposedLeaders makes old leaders receive requests before they learn that they have been
+// replaced. It uses leadership transfers, because a leader that is merely cut off steps down before
+// a new leader is elected.
 func drawDeposedLeaders(d *schedule.Drawer) (list []schedule.Fault) {
 	for _, at := range []float64{0.3, 0.55, 0.8} {
 		shard := d.ShardName()
@@ -151,15 +157,15 @@ func drawDeposedLeaders(d *schedule.Drawer) (list []schedule.Fault) {
 	return list
 }
 
-// drawLongIsolation cuts off a leader until its data is too old for bounded reads. It comes back
-// with entries that were never committed.
+// drawLongIsolation cuts off a leader until its data is too old for bounded reads. The node then
+// rejoins with log entries that were never committed.
 func drawLongIsolation(d *schedule.Drawer) []schedule.Fault {
 	return []schedule.Fault{{ID: "isolate", Mode: "both", Nodes: []string{"leader:" + busyShard},
 		At: d.Share(0.3, 0.45), For: d.Between(2*workload.MaxStale, 5*workload.MaxStale/2)}}
 }
 
-// drawReturningReplica drains a new node for a moment when it gets a replica, so it gets a second
-// one of the same shard.
+// drawReturningReplica adds a node and drains it briefly, just when it gets a replica. The node
+// thus loses that replica and later gets another replica of the same shard.
 func drawReturningReplica(d *schedule.Drawer) []schedule.Fault {
 	made := &schedule.Event{Kind: cluster.OnLog, Match: "made a replica of a shard"}
 	return append(drawNewNodes(d, 1, 0.2), schedule.Fault{ID: "drain", On: made, For: d.Between(200*time.Millisecond, 2*time.Second)})

@@ -22,7 +22,7 @@ func eventFaults() map[string]class {
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				on := drawDiskEvent(d)
 				if d.IntN(3) == 0 {
-					on = drawMessage(d) // storing something because of this message fails
+					on = drawMessage(d) // the disk fails while the node stores something in response to this message
 				}
 				return schedule.Fault{On: on, For: d.Between(20*time.Millisecond, 3*time.Second), Mode: d.Of("write", "write", "sync", "read", "space")}
 			},
@@ -90,10 +90,11 @@ func eventFaults() map[string]class {
 // inARow is the mode of cut-on-event that also cuts off the next leaders.
 const inARow = "in a row"
 
-// cutInARow cuts off a leader, and each later leader as soon as a follower has stored its entries.
-// So each has entries that no other node has, at the same indexes and of different terms. From half
-// of the time on, the nodes return in the order in which they were cut off. This can show a bug
-// that commits entries of an old leader by mistake (figure 8 of the Raft paper).
+// cutInARow cuts off a leader, and then each later leader as soon as a follower has stored its
+// entries. The old leaders thus hold conflicting entries of different terms at the same indexes. In
+// the second half of the fault, the nodes are reconnected in the order in which they were cut off.
+// This can expose a bug that wrongly commits the entries of an old leader (figure 8 of the Raft
+// paper).
 func (inj *injection) cutInARow() (end func()) {
 	c, shard := inj.scenario(), inj.subject()
 	isolated := map[*cluster.Node]bool{}
@@ -129,7 +130,7 @@ func (inj *injection) cutInARow() (end func()) {
 
 // drawMessage returns a random Raft message as an event, at its sender or at its receiver.
 func drawMessage(d *schedule.Drawer) *schedule.Event {
-	// Votes are twice as frequent, because a half stored vote would be dangerous.
+	// Vote requests are listed twice, because a partly stored vote would be dangerous.
 	few := []tap.Message{tap.VoteAsked, tap.VoteAsked, tap.VoteGranted, tap.EntriesConflict, tap.SnapshotSent, tap.SnapshotTaken, tap.TimeoutNowSent, tap.FirstMessageOfLeader}
 	many := []tap.Message{tap.EntriesSent, tap.EntriesTaken}
 	e := &schedule.Event{Kind: cluster.OnWire, Count: 1}
@@ -143,8 +144,9 @@ func drawMessage(d *schedule.Drawer) *schedule.Event {
 	return e
 }
 
-// drawDiskEvent returns a random event after which a node writes important data, or one of the next
-// syncs of the log after it. The data after a truncation, for example, must not be lost.
+// drawDiskEvent returns a random event after which a node writes important data, such as the
+// entries that follow a truncation of the log. In some cases the event is instead one of the next
+// syncs of the log after such an event.
 func drawDiskEvent(d *schedule.Drawer) *schedule.Event {
 	logs := []string{"clearing log suffix", "clearing log suffix", "clearing log suffix", "installing snapshot", "copied to local snapshot", "Installed remote snapshot", "starting snapshot", "creating new snapshot", "compacting logs", "entering candidate state", "leads the shard", "entering follower state"}
 	if n := d.IntN(len(logs) + 3); n < len(logs) {
@@ -174,8 +176,8 @@ func failsAs(mode string, c disk.Call) (disk.Verdict, bool) {
 // leader does not send TimeoutNow.
 const timeoutNowWait = 2 * time.Second
 
-// handOver transfers the leadership of the shard in Mode, and begins a fault after the leader has
-// sent TimeoutNow, with the given delay.
+// handOver transfers the leadership of the shard that the fault's Mode names. It calls begin when
+// delay has passed since the leader sent TimeoutNow, or after timeoutNowWait at the latest.
 func (inj *injection) handOver(delay time.Duration, begin func() (end func())) func() {
 	c := inj.scenario()
 	c.began(inj.adminAction("transfer "+inj.fault.Mode, inj.Topology.Present(), false))

@@ -79,12 +79,12 @@ func growth() map[string]class {
 	}
 }
 
-// drawSplitBy returns the amount of a split. After one by size or load, the others divide all
-// slots of their shards.
+// drawSplitBy returns the Amount of a split: 0 for a plain split, 1 for a split by size, and 2 for
+// a split by load.
 func drawSplitBy(d *schedule.Drawer) float64 { return oneOf(d, 0., 0, 0, 1, 1, 2) }
 
-// replaceSoon lets the cluster replace an unreachable node within a run. This also affects nodes
-// that are only down or cut off for a while, and then come back.
+// replaceSoon shortens --replace-after, so that the cluster replaces an unreachable node before the
+// run ends. This also affects nodes that are only down or cut off for a while and then come back.
 func replaceSoon(d *schedule.Drawer) {
 	if s := d.Schedule; s.Flag("replace-after") == "" {
 		s.Flags = append(s.Flags, "--replace-after="+d.Of("1s", "2s", "5s"))
@@ -102,7 +102,8 @@ func loseNode(inj *injection) func() {
 	return nil
 }
 
-// GrowthClasses lists the ids of these operations, and of those that need zones or more nodes.
+// GrowthClasses lists the ids of the classes in growth and zoneFaults, which change the size of a
+// cluster or need zones or additional nodes.
 func GrowthClasses() []string {
 	return slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(growth())), maps.Keys(zoneFaults()))))
 }

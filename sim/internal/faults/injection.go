@@ -12,11 +12,11 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// injection is one occurrence of a fault. Its methods are what fault classes are made of.
+// injection is one occurrence of a fault. Its methods are the building blocks of the fault classes.
 type injection struct {
 	*cluster.Cluster
 	fault *schedule.Fault
-	nodes []*cluster.Node // the affected ones
+	nodes []*cluster.Node // the affected nodes
 	draw  *rand.Rand
 	fired map[string]int // by class: how often it had an effect
 }
@@ -24,8 +24,8 @@ type injection struct {
 // countEffect counts that a fault had an effect.
 func (inj *injection) countEffect() { inj.fired[inj.fault.ID]++ }
 
-// countIfGrown returns a function that ends the fault, and counts it if the sum has grown since
-// now.
+// countIfGrown wraps end, the function that ends a fault. The wrapper also counts the fault as
+// effective if sum has grown since countIfGrown was called.
 func (inj *injection) countIfGrown(sum func() int64, end func()) func() {
 	before := sum()
 	return func() {
@@ -44,11 +44,11 @@ func allOf(ends []func()) func() {
 	}
 }
 
-// Names of shards that are known only when a fault begins.
+// Symbolic names for shards. They are resolved when a fault begins.
 const (
-	eventShard  = "event"  // that of its event, or else the busy one
-	busyShard   = "busy"   // that of the last log entry, so mostly one with keys of the workload
-	newestShard = "newest" // the one with the highest number
+	eventShard  = "event"  // the shard of the fault's event, or the busy shard if the event has none
+	busyShard   = "busy"   // the shard of the latest log entry, which usually holds keys of the workload
+	newestShard = "newest" // the shard with the highest number
 )
 
 // shardNamed returns the shard for a number or one of the names above.
@@ -65,8 +65,9 @@ func (inj *injection) shardNamed(name string) int {
 	return shard
 }
 
-// resolve returns the nodes for the names in a schedule, each once. Without names, or if nobody has
-// their roles, it is the node of the event.
+// resolve returns the nodes that the names in list refer to, without duplicates. If the names refer
+// to no node, for example because no node has the named role, it returns on, the node of the
+// fault's event.
 func (inj *injection) resolve(list []string, on *cluster.Node) (nodes []*cluster.Node) {
 	for _, name := range list {
 		for _, n := range inj.nodesNamed(name) {
@@ -81,7 +82,8 @@ func (inj *injection) resolve(list []string, on *cluster.Node) (nodes []*cluster
 	return nodes
 }
 
-// nodesNamed knows n1, all, leader:0, follower:0, shard:0, and the roles of package steps.
+// nodesNamed returns the nodes that name refers to. A name has one of the forms n1, all, leader:0,
+// follower:0 and shard:0, or is a role from package steps.
 func (inj *injection) nodesNamed(name string) []*cluster.Node {
 	role, shard, ofShard := strings.Cut(name, ":")
 	switch {
@@ -95,8 +97,9 @@ func (inj *injection) nodesNamed(name string) []*cluster.Node {
 	return nil
 }
 
-// subject is the shard that a fault is about: the one that its nodes name, such as leader:1, or one
-// that its first node leads, or one of which this node has a replica.
+// subject returns the shard that the fault is about. If the fault's node names contain a shard, as
+// in leader:1, it is that shard. Otherwise it is a shard that the fault's first node leads or,
+// failing that, has a replica of.
 func (inj *injection) subject() int {
 	for _, name := range inj.fault.Nodes {
 		if _, rest, found := strings.Cut(name, ":"); found {
@@ -130,7 +133,7 @@ func (inj *injection) ofRole(role string, shard int) []*cluster.Node {
 	return nil
 }
 
-// label names a fault and its nodes.
+// label returns the fault's id followed by the names of its nodes.
 func label(f *schedule.Fault, nodes []*cluster.Node) string {
 	words := []string{f.ID}
 	for _, n := range nodes {
@@ -139,7 +142,8 @@ func label(f *schedule.Fault, nodes []*cluster.Node) string {
 	return strings.Join(words, " ")
 }
 
-// renew begins a fault, and after each pause ends it and begins it again. begin may return nil.
+// renew begins a fault by calling begin. After each pause it ends the fault and calls begin again.
+// begin may return nil if there is nothing to end.
 func (inj *injection) renew(pause func() time.Duration, begin func() (end func())) (end func()) {
 	current := begin()
 	endCurrent := func() {
@@ -154,7 +158,7 @@ func (inj *injection) renew(pause func() time.Duration, begin func() (end func()
 	return allOf([]func(){stop, endCurrent})
 }
 
-// keepDown calls do for each node, which cannot start again before end is called.
+// keepDown calls do for each node, and prevents the nodes from starting until end is called.
 func (inj *injection) keepDown(nodes []*cluster.Node, do func(*cluster.Node)) (end func()) {
 	var ends []func()
 	for _, n := range nodes {

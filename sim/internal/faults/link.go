@@ -8,14 +8,16 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// touching covers all links of the fault's nodes, including those to clients.
+// touching returns a predicate that selects all links from or to the fault's nodes, including the
+// links to clients.
 func touching(inj *injection) func(a, b *vnet.Host) bool {
 	group := hostsOf(inj.nodes)
 	return func(a, b *vnet.Host) bool { return group[a] || group[b] }
 }
 
 func linkFaults() map[string]class {
-	// bend returns a class that changes the network of some nodes by Amount.
+	// bend returns a class that slows down the links of some nodes. The fault's Amount is a time
+	// between low and high, in seconds.
 	bend := func(line string, low, high time.Duration, change func(c *vnet.Conditions, inj *injection), effect func(*vnet.Link) int64) class {
 		return class{
 			line: line, tier: Tolerated,
@@ -39,7 +41,7 @@ func linkFaults() map[string]class {
 			func(c *vnet.Conditions, inj *injection) { c.Jitter += seconds(inj.fault.Amount) }, sent),
 		"tail": bend("some packets take much longer", 50*time.Millisecond, 3*time.Second,
 			func(c *vnet.Conditions, inj *injection) { c.Tail, c.TailDelay = 0.03, seconds(inj.fault.Amount) }, func(l *vnet.Link) int64 { return l.Carried.Tailed }),
-		"loss": { // Amount is a chance
+		"loss": { // Amount is the probability that a packet is lost
 			line: "packets are lost and sent again later: up to half of them, on some links up to 90 %",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {

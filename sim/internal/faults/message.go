@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Faults at single messages make rare paths common while the cluster goes on working. FoundationDB
-// does this with BUGGIFY inside the program.
+// These faults affect single messages. They make rare code paths common while the cluster continues
+// to work. FoundationDB achieves the same with BUGGIFY, which is compiled into the server.
 const (
 	lateMessage = "late-message"
 	lostMessage = "lost-message"
@@ -46,10 +46,11 @@ func messageFaults() map[string]class {
 	}
 }
 
-// drawMessageFault hits only some messages of a frequent step, so that clients still get on.
+// drawMessageFault generates a fault that delays or loses the messages of one step. If the protocol
+// runs frequently, the fault hits only some of the messages, so that clients still make progress.
 func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step steps.Step) schedule.Fault {
 	f := schedule.Fault{ID: id, Mode: step.Name, For: d.Share(0.4, 0.9), Bytes: oneOf[int64](d, 1, 2), Amount: oneOf(d, 0, 0, 0.5, 0.95, 1)}
-	if id == lateMessage { // below and above the timeouts of nodes and clients
+	if id == lateMessage { // some delays are shorter than the timeouts of nodes and clients, and some are longer
 		f.Amount = oneOf(d, 0.03, 0.15, 0.6, 1.3, 2.5)
 	}
 	if isShort := id == lateMessage && f.Amount < 0.2; p.Frequent && !isShort {
@@ -58,14 +59,14 @@ func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step step
 	switch {
 	case p.Name == steps.Init:
 		f.For, f.Amount = schedule.Duration(time.Second), min(f.Amount, 1)
-	case d.IntN(4) == 0 || len(p.UsedBy) == 0 && p.Name != "write": // Raft needs a majority
+	case d.IntN(4) == 0 || len(p.UsedBy) == 0 && p.Name != "write": // limit the fault to one node, because Raft needs a working majority
 		f.Nodes, f.For = d.OneNode(), d.Share(0.2, 0.5)
 	}
 	return f
 }
 
-// drawUnreliableProtocol delays and loses a few of all messages of a protocol. So one run takes the
-// error paths of many steps, also in combination.
+// drawUnreliableProtocol delays or loses a small fraction of all messages of a protocol. A single
+// run thus exercises the error paths of many steps, alone and in combination.
 func drawUnreliableProtocol(d *schedule.Drawer, p steps.Protocol) []schedule.Fault {
 	late := schedule.Fault{ID: lateMessage, Mode: p.Name, At: d.Share(0.15, 0.3), For: d.Share(0.4, 0.7), Bytes: oneOf[int64](d, 6, 16), Amount: oneOf(d, 0.2, 0.5, 1.3)}
 	lost := late
@@ -73,14 +74,16 @@ func drawUnreliableProtocol(d *schedule.Drawer, p steps.Protocol) []schedule.Fau
 	return []schedule.Fault{late, lost}
 }
 
-// drawLaggingReplicas lets the log reach one node late, while its other messages are on time.
+// drawLaggingReplicas delays the log entries that are sent to one follower, while the follower's
+// other messages arrive on time.
 func drawLaggingReplicas(d *schedule.Drawer) []schedule.Fault {
 	return []schedule.Fault{{ID: lateMessage, Mode: "replication: entries", Nodes: []string{"follower:" + busyShard},
 		At: d.Share(0.2, 0.6), For: d.Share(0.25, 0.4), Bytes: 2, Amount: oneOf(d, 0.1, 0.2)}}
 }
 
-// disturbMessages gives one in Bytes messages of a step or protocol this fate. If the fault has
-// nodes, only messages from and to these count.
+// disturbMessages applies fate to the messages of the named step or protocol. Each message is hit
+// with a probability of 1/n, where n is the fault's Bytes. If the fault names nodes, only messages
+// from or to those nodes are hit.
 func (inj *injection) disturbMessages(name string, fate vnet.Fate) (end func()) {
 	hit := steps.Messages(name)
 	rule := cluster.MessageRule(func(sent string, from, to *cluster.Node) {
@@ -94,5 +97,5 @@ func (inj *injection) disturbMessages(name string, fate vnet.Fate) (end func()) 
 	return inj.Events.OnMessage(rule)
 }
 
-// FaultAt is the probe that counts the faults at a step.
+// FaultAt returns the name of the probe that counts the faults injected at a step.
 func FaultAt(step string) string { return "fault at " + step }

@@ -16,12 +16,12 @@ import (
 // Nemesis begins and ends the faults of the schedule.
 type Nemesis struct {
 	*cluster.Cluster
-	active         map[int]func()     // by position in the schedule: ends the fault
-	injections     map[int]*injection // by position
-	annotationEnds map[int]func()     // by position: ends its period in the report
-	Order          []int              // positions of all faults that have begun, the oldest first
+	active         map[int]func()     // the function that ends each active fault, by the fault's index in the schedule
+	injections     map[int]*injection // by index in the schedule
+	annotationEnds map[int]func()     // by index in the schedule: ends the fault's period in the report
+	Order          []int              // indexes of all faults that have begun, oldest first
 	Fired          map[string]int     // by class: how often it had an effect
-	kept           []func()           // end the faults that nodes outside the core have kept
+	kept           []func()           // functions that end the faults kept by nodes outside the healthy majority
 }
 
 // NewNemesis returns a Nemesis that does nothing before Arm.
@@ -50,7 +50,8 @@ func (x *Nemesis) Arm() {
 	}
 }
 
-// armEvent waits for the event of a fault for the n-th time, from 0.
+// armEvent waits for the event of fault f, which has index i in the schedule, and then injects the
+// fault. n is the number of the repetition, starting at 0.
 func (x *Nemesis) armEvent(i int, f *schedule.Fault, n int) {
 	e := *f.On
 	if e.Then != nil {
@@ -119,16 +120,18 @@ func (x *Nemesis) end(index int) {
 	delete(x.annotationEnds, index)
 }
 
-// EndAnnotations ends the marks of faults that lasted until the end.
+// EndAnnotations ends, in the report, the periods of the faults that were still active at the end
+// of the run.
 func (x *Nemesis) EndAnnotations() {
 	for _, closes := range x.annotationEnds {
 		closes()
 	}
 }
 
-// Heal ends all faults and starts all nodes of the core. Each other node keeps a fault that lasts,
-// if this fault affects no node of the core; without such a fault it loses its power, until
-// HealAll. If the disk of a core node was damaged, other nodes replace it in the core.
+// Heal ends the faults and starts all nodes of the healthy majority, core. The other nodes stay
+// broken until HealAll: each keeps its lasting fault if that fault affects no node of the healthy
+// majority, and loses power otherwise. If the disk of a node in core has been damaged, Heal
+// replaces that node in core with other nodes.
 func (x *Nemesis) Heal(core map[*cluster.Node]bool) {
 	x.Events.Stop()
 	for _, index := range x.Order {
@@ -153,7 +156,8 @@ func (x *Nemesis) Heal(core map[*cluster.Node]bool) {
 				n.VM.HashMemory(x.Journal.MemoryHash)
 			}
 			x.Supervisor.Crash(n, true, disk.Plan{KeepNone: 1})
-			// after the crash, because its disk must be checked like after any other power loss
+			// Mark the node as broken only after the crash, because its disk must be checked as
+			// after any other power loss.
 			n.Broken, n.OutsideCore = true, !n.Broken
 		case !n.Up:
 			x.Supervisor.Start(n)
@@ -161,7 +165,7 @@ func (x *Nemesis) Heal(core map[*cluster.Node]bool) {
 	}
 }
 
-// HealAll brings back the nodes outside the core.
+// HealAll brings back the nodes outside the healthy majority.
 func (x *Nemesis) HealAll() {
 	allOf(x.kept)()
 	for _, n := range x.Topology.Present() {
@@ -172,8 +176,9 @@ func (x *Nemesis) HealAll() {
 	}
 }
 
-// replaceLost replaces core nodes with a damaged disk, so that each shard keeps its majority,
-// also while its members change, and clients keep an endpoint.
+// replaceLost removes the nodes that have lost their disk from the healthy majority, core. It then
+// adds other nodes until each shard has a majority in core, even during a membership change, and
+// until the clients can reach a node in core.
 func (x *Nemesis) replaceLost(core map[*cluster.Node]bool) {
 	for _, n := range x.Topology.Nodes {
 		if n.HasLostDisk() {
@@ -195,9 +200,10 @@ func (x *Nemesis) replaceLost(core map[*cluster.Node]bool) {
 	}
 }
 
-// reliableEndpoints lists the nodes of which the core needs one. The workload's clients do not know
-// the spare nodes, so they cannot reach a core of only those. Voters are preferred, because another
-// node may have been down while all replicas moved.
+// reliableEndpoints lists the nodes of which the healthy majority must contain at least one, so
+// that clients can reach it. Spare nodes are excluded, because the workload's clients do not know
+// them. Voters are preferred, because any other node may have been down while all replicas moved,
+// and would not know where they are now.
 func (x *Nemesis) reliableEndpoints() []*cluster.Node {
 	var voters, others []*cluster.Node
 	for _, n := range x.Topology.Founders() {
@@ -215,13 +221,13 @@ func (x *Nemesis) reliableEndpoints() []*cluster.Node {
 	return others
 }
 
-// lacksAll reports whether there are nodes, and none of them is in the core.
+// lacksAll reports whether nodes is not empty and none of the nodes is in core.
 func lacksAll(core map[*cluster.Node]bool, nodes []*cluster.Node) bool {
 	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return core[n] })
 }
 
-// retainLasting ends all active faults except those that last until the end, and returns the nodes
-// that these affect.
+// retainLasting ends all active faults except those for which staysBroken is true. It returns the
+// nodes that the remaining faults affect.
 func (x *Nemesis) retainLasting(core map[*cluster.Node]bool) (kept map[*cluster.Node]bool) {
 	kept = map[*cluster.Node]bool{}
 	for _, index := range x.Order {
@@ -239,15 +245,16 @@ func (x *Nemesis) retainLasting(core map[*cluster.Node]bool) (kept map[*cluster.
 	return kept
 }
 
-// staysBroken reports whether a fault lasts until the end: it is active, its class can last, and it
-// affects no node of the core.
+// staysBroken reports whether a fault continues while the healthy majority recovers. That is the
+// case if the fault is active, its class can last, and it affects no node in core, no node that has
+// lost its disk, and not the router.
 func (x *Nemesis) staysBroken(index int, core map[*cluster.Node]bool) bool {
 	return x.active[index] != nil && classes()[x.Schedule.Faults[index].ID].lasts && len(x.injections[index].nodes) > 0 &&
 		!slices.ContainsFunc(x.injections[index].nodes, func(n *cluster.Node) bool { return core[n] || n.HasLostDisk() || n == x.Topology.Router })
 }
 
-// usefulness ranks nodes for the core: 0 without a usable disk, 1 with a fault that can last,
-// otherwise 2.
+// usefulness ranks a node as a candidate for the healthy majority: 0 if it has no usable disk, 1 if
+// it has a fault that can last, and 2 otherwise.
 func (x *Nemesis) usefulness(n *cluster.Node) int {
 	if n.HasLostDisk() {
 		return 0
@@ -260,8 +267,9 @@ func (x *Nemesis) usefulness(n *cluster.Node) int {
 	return 2
 }
 
-// CoreOf selects the nodes that recover at the end: all nodes, or with Core as few as possible, so
-// that each shard has a majority and clients have an endpoint.
+// CoreOf selects the healthy majority: the nodes that recover when the faults end. Normally these
+// are all nodes. If Schedule.Core is set, it selects just enough nodes that each shard has a
+// majority and the clients have an endpoint.
 func (x *Nemesis) CoreOf() map[*cluster.Node]bool {
 	core := map[*cluster.Node]bool{}
 	for _, n := range x.Topology.Present() {

@@ -12,7 +12,7 @@ import (
 // operations lists what an administrator does. These are not faults, but they must work during
 // faults.
 func operations() map[string]class {
-	// action returns a class that sends a command to the shard in Mode.
+	// action returns a class that sends the command name for the shard that the fault's Mode names.
 	action := func(line, name string) class {
 		return class{
 			line: line, tier: Tolerated,
@@ -68,8 +68,8 @@ func (inj *injection) stopNodes(nodes []*cluster.Node) (end func()) {
 	})
 }
 
-// adminAction runs a client VM that sends one command to one of the nodes. With counts, its
-// success is the effect of the fault.
+// adminAction runs a client VM that sends one command to one of the nodes. If counts is set, the
+// fault counts as effective when the command succeeds.
 func (inj *injection) adminAction(command string, nodes []*cluster.Node, counts bool) (end func()) {
 	inj.Clients.AdminClients++
 	host := inj.Network.AddHost(fmt.Sprintf("operator%d", inj.Clients.AdminClients))

@@ -85,8 +85,8 @@ func drawLeaderEvent(d *schedule.Drawer) *schedule.Event {
 	return &schedule.Event{Kind: cluster.OnWire, Match: d.Of(tap.EntriesSent.Sender(), tap.EntriesSent.Sender(), tap.VoteGranted.Receiver(), tap.TimeoutNowSent.Sender()), Count: 1 + d.IntN(30)}
 }
 
-// starve counts once for each process in which an unfair choice was made, including those that
-// start during the fault.
+// starve makes the goroutine scheduler of the fault's nodes unfair. It counts one effect for each
+// node on which the scheduler made an unfair choice, even if the node restarted during the fault.
 func starve(inj *injection) (end func()) {
 	var ends []func()
 	for _, n := range inj.nodes {
@@ -104,7 +104,8 @@ func starve(inj *injection) (end func()) {
 	return allOf(ends)
 }
 
-// cpusRule adds a rule for each node of the fault. It counts if one of the nodes is running.
+// cpusRule adds a CPU rule for each node of the fault. The fault counts as effective if one of the
+// nodes is running.
 func (inj *injection) cpusRule(rule func(*cluster.Node) *cluster.CPURule) (end func()) {
 	var ends []func()
 	for _, n := range inj.nodes {

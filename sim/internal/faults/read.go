@@ -12,9 +12,10 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// readDamage lists faults of single reads: the file is correct, but the program gets wrong data. A
-// process reads most when it starts, so it is killed and started. If the affected read does not
-// happen then, a later one is affected while the fault lasts.
+// readDamage lists the faults that corrupt a single read: the file is correct, but the process gets
+// wrong data. A process reads the most while it starts, so these faults kill and restart it. If the
+// chosen read does not happen during the start, a later read is corrupted, as long as the fault
+// lasts.
 func readDamage() map[string]class {
 	// The fault ends before the node can become leader. Otherwise the wrong bit could be in a
 	// snapshot that the node sends, and the follower, not the node itself, would detect it.
@@ -30,9 +31,11 @@ func readDamage() map[string]class {
 	return map[string]class{
 		"read-flip": flip("when a node starts, it reads one wrong bit, once, from a snapshot or from identity.json; the file itself is correct",
 			Detectable, func(n *cluster.Node, what string) { n.Damage = what }, "snapshots", "identity.json"),
-		// A node checks its log at the start and then reads it again. In the second read, a wrong
-		// bit in an entry is detected by a checksum, and the node ends. The pages of bbolt,
-		// the term and the vote have no checksum then. The last frame of the journal may look torn.
+		// A node checks its log when it starts, and then reads the log again. During the second
+		// read, a checksum detects a wrong bit in an entry, and the node exits. But nothing
+		// verifies bbolt's pages, the term or the vote at that point, and damage to the last frame
+		// of the journal may look like a torn write. This fault is therefore beyond what Raft
+		// tolerates.
 		"log-read-flip": flip("when a node starts, it reads one wrong bit, once, from raft.db or the journal; the file itself is correct",
 			Beyond, func(n *cluster.Node, _ string) { n.BeyondRaft = true }, logFile, journalFile),
 		"stale-read": {
@@ -90,8 +93,8 @@ func staleRead(inj *injection) (end func()) {
 	return func() { end() }
 }
 
-// restoreOldSector replaces one sector of the data that was read by its old bytes. It is the first
-// sector with a change after the position at.
+// restoreOldSector replaces one sector of p, the data that was read, with its old content from
+// image. It picks the first sector that has changed, starting with the sector that contains p[at].
 func restoreOldSector(image *disk.Disk, c disk.Call, p []byte, at int, sector int64) string {
 	f, errno := image.Open(c.Path, disk.Open{})
 	if errno != 0 {
@@ -110,8 +113,8 @@ func restoreOldSector(image *disk.Disk, c disk.Call, p []byte, at int, sector in
 	return ""
 }
 
-// readsAtStart is about how many times a node reads these files when it starts. If the number is
-// too high, most faults wait for a read that never comes.
+// readsAtStart estimates how many times a node reads the given files in full when it starts. If the
+// estimate is too high, most faults wait for a read that never comes.
 func readsAtStart(files string) float64 {
 	switch files {
 	case "identity.json":
@@ -122,10 +125,13 @@ func readsAtStart(files string) float64 {
 	return 4 // the log: three times to map it, and once page by page
 }
 
-// alterRead changes one read of the files that the mode names. Amount selects a byte among all that
-// are read at a start; the read with this byte is changed, or the next one for which change has an
-// effect. change gets the data and the position of the byte, and returns a description of what it
-// did, which is passed to mark with the name of the file.
+// alterRead corrupts one read of the files whose path contains the fault's Mode. The fault's
+// Amount, from 0 to 1, selects one of the bytes that a node reads when it starts. alterRead
+// corrupts the read that contains this byte or, if change has no effect there, the next read for
+// which it does.
+//
+// change gets the data and the position of the byte. It returns a description of what it did, or ""
+// if it changed nothing. The description is passed to mark, together with the name of the file.
 func (inj *injection) alterRead(n *cluster.Node, change func(c disk.Call, p []byte, at int) string, mark func(what string)) (end func()) {
 	var total int64
 	for _, e := range n.Disk.Files(cluster.DataDir) {

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// scenario is a fault with several steps: it waits for events and then begins further faults. Its
-// end cancels the waiting and ends all steps in the order in which they began.
+// scenario is a fault with several steps: it waits for events and then begins further faults.
+// Ending a scenario cancels its waits and ends all its steps in the order in which they began.
 type scenario struct {
 	events   *cluster.Events
 	timeline *timeline.Timeline
@@ -41,8 +41,8 @@ func (c *scenario) after(delay time.Duration, do func()) {
 	})
 }
 
-// began takes the function that ends a step. The step ends with the scenario, or earlier if the
-// returned function is called.
+// began registers a step that has just begun; end is the function that ends the step. The step ends
+// with the scenario, or earlier if the returned function is called.
 func (c *scenario) began(end func()) (endNow func()) {
 	end = sync.OnceFunc(end)
 	c.ends = append(c.ends, end)

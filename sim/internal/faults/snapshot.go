@@ -67,7 +67,8 @@ func (inj *injection) leaveBehind(compacted func(leader *cluster.Node)) (end fun
 		cuts = append(cuts, cut)
 		all.began(cut.end)
 	}
-	// with some flags, snapshots are rare
+	// Request snapshots explicitly, because with some flags the leader rarely takes one
+	// automatically.
 	connected := slices.DeleteFunc(inj.Topology.Voters(shard), func(n *cluster.Node) bool { return slices.Contains(inj.nodes, n) })
 	all.began(inj.Timeline.Repeat(func() time.Duration { return 500 * time.Millisecond }, func() {
 		if slices.ContainsFunc(cuts, func(c *scenario) bool { return !c.ended }) {
@@ -86,7 +87,8 @@ func (inj *injection) cutUntilCompaction(r cluster.Replica, compacted func(leade
 		if other == n {
 			continue
 		}
-		// the first compaction may delete only entries that the follower has
+		// Wait for the second compaction, because the first may delete only entries that the
+		// follower already has.
 		cut.on(schedule.Event{Kind: cluster.OnLog, Node: other.Name, Shard: &r.Shard, Match: "compacting logs", Count: 2}, func(on *cluster.Node) {
 			if on == inj.Topology.Leaders[r.Shard] {
 				inj.Journal.Reach("log compacted past a follower")
@@ -101,8 +103,9 @@ func (inj *injection) cutUntilCompaction(r cluster.Replica, compacted func(leade
 // badSector is the mode of left-behind in which the received snapshot cannot be restored.
 const badSector = "bad sector"
 
-// failRestore makes followers need a snapshot. Each can read the snapshot once to check it. When it
-// reads the snapshot again to restore it, the disk fails at position Bytes, for Amount seconds.
+// failRestore makes followers need a snapshot that they then fail to restore. Each follower can
+// read the snapshot once to check it. When it reads the snapshot again to restore it, reads fail
+// from the offset Bytes on, for Amount seconds.
 func (inj *injection) failRestore() (end func()) {
 	if len(inj.nodes) == 0 {
 		return nil
@@ -120,9 +123,9 @@ func (inj *injection) failRestore() (end func()) {
 	return c.end
 }
 
-// unreadableFrom allows one complete read of a snapshot of the shard. After that, reads fail from a
-// certain place on, as on a disk with a bad sector. A read that begins before the place returns the
-// bytes up to it.
+// unreadableFrom allows one complete read of a snapshot of the shard. After that, reads fail at and
+// beyond the given offset, as on a disk with a bad sector. A read that begins before the offset
+// returns the bytes up to it.
 func unreadableFrom(shard int, place int64) func(disk.Call) (disk.Verdict, bool) {
 	checked := false
 	return func(c disk.Call) (disk.Verdict, bool) {
@@ -130,7 +133,7 @@ func unreadableFrom(shard int, place int64) func(disk.Call) (disk.Verdict, bool)
 			return disk.Verdict{}, false
 		}
 		if !checked {
-			checked = c.Offset > place // the read that follows the one with this place
+			checked = c.Offset > place // the first pass is over once a read begins beyond the bad offset
 			return disk.Verdict{}, false
 		}
 		if before := place - c.Offset; before > 0 {
@@ -140,9 +143,10 @@ func unreadableFrom(shard int, place int64) func(disk.Call) (disk.Verdict, bool)
 	}
 }
 
-// cutSnapshot breaks the connection on which a follower gets a snapshot after Bytes bytes. The
-// snapshot is sent only after the follower is connected again, so this step is longer than
-// leaveBehind: it waits 8 s for the snapshot, and ends 2 s after the fault.
+// cutSnapshot breaks the connection on which a follower receives a snapshot, after the number of
+// bytes in the fault's Bytes. The leader sends the snapshot only after the follower has been
+// reconnected, so this step outlasts leaveBehind: it waits up to 8 s for the snapshot, and ends 2 s
+// after the fault.
 func cutSnapshot(inj *injection) func() {
 	if len(inj.nodes) == 0 {
 		return nil
@@ -169,7 +173,8 @@ func cutSnapshot(inj *injection) func() {
 }
 
 // leaderStops is the mode of late-snapshot in which the leader is paused when the snapshot arrives.
-// If the late snapshot does damage, this damage then stays until the next election.
+// If the late snapshot damages the follower's state, the paused leader cannot repair the damage
+// before the next election.
 const leaderStops = "leader stops"
 
 // leaderPause is longer than the time until the next election begins.

@@ -17,8 +17,9 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// CheckSchedule returns an error for a schedule that cannot be simulated, or that has a part
-// without effect. A fault with a wrong node name would do nothing, and the run would look good.
+// CheckSchedule returns an error if a schedule cannot be simulated, or if a part of it would have
+// no effect. For example, a fault with a wrong node name would do nothing, and the run would
+// wrongly look good.
 func CheckSchedule(s *schedule.Schedule) error {
 	switch {
 	case s.Shards < 1 || s.Nodes < 1:
@@ -105,7 +106,8 @@ func checkFault(s *schedule.Schedule, f *schedule.Fault) error {
 	return nil
 }
 
-// checkNodes: see injection.resolve.
+// checkNodes returns an error unless name is a valid name for a fault's nodes. See
+// injection.resolve.
 func checkNodes(s *schedule.Schedule, name string) error {
 	role, rest, found := strings.Cut(name, ":")
 	shard, err := strconv.Atoi(rest)
@@ -133,7 +135,8 @@ func mostShards(s *schedule.Schedule) int {
 	return shards
 }
 
-// isNode: nodes are called n1, n2, ...
+// isNode reports whether name is the name of one of the schedule's nodes (n1, n2, ...) or of its
+// router.
 func isNode(s *schedule.Schedule, name string) bool {
 	for i := range s.Nodes + s.Spares {
 		if name == schedule.NodeName(i) {

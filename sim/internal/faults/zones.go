@@ -24,7 +24,7 @@ func zoneFaults() map[string]class {
 				return schedule.Fault{Mode: d.Of("3", "5"), For: actionTime}
 			},
 			inject: func(inj *injection) func() {
-				replicas, _ := strconv.Atoi(inj.fault.Mode) // see checkFault
+				replicas, _ := strconv.Atoi(inj.fault.Mode) // checkFault has validated Mode
 				inj.Tap.AllowVoters(replicas)
 				return inj.adminAction("replicas "+inj.fault.Mode, inj.Topology.Present(), true)
 			},
@@ -61,9 +61,11 @@ func drawZoneFault(d *schedule.Drawer, id string, earliest, latest float64) sche
 	return f
 }
 
-// drawFiveVoters gives the shards five voters, from the start or by a change, and in some seeds
-// three again. It also separates the leader and one follower from the rest: with three voters these
-// two would be a majority. After a handover there is a new leader before the old one steps down.
+// drawFiveVoters gives the shards five voters, either from the start or through a change of
+// settings. Some seeds later return to three voters. It also separates the leader and one follower
+// from the other nodes, because these two would be a majority of three voters but are not a
+// majority of five. It mostly does so during a leadership transfer, so that a new leader exists
+// before the old one steps down.
 func drawFiveVoters(d *schedule.Drawer) (list []schedule.Fault) {
 	s, shard := d.Schedule, d.ShardName()
 	s.Zones = oneOf(d, nil, []string{"a", "b", "c", "a", "b", "c"})
@@ -90,11 +92,13 @@ func drawFiveVoters(d *schedule.Drawer) (list []schedule.Fault) {
 	return append(list, drawZoneFaults(d)...)
 }
 
-// zonesIn: one seed in this many, of those without five voters, has zones and read replicas.
+// zonesIn is the odds of having zones: of the seeds without five voters, one in zonesIn has zones
+// and read replicas.
 const zonesIn = 5
 
-// drawZones gives some seeds zones, and one or two further nodes of which at least one does not
-// vote. Its random numbers are its own, so a change here keeps other seeds.
+// drawZones gives some seeds zones and one or two additional nodes, of which at least one is
+// non-voting. It uses its own random number generator, so that a change here does not change the
+// rest of any schedule.
 func drawZones(s *schedule.Schedule) (list []schedule.Fault) {
 	d := &schedule.Drawer{Rand: rand.New(rand.NewPCG(s.Seed, 0x20e5)), Schedule: s}
 	if s.Nodes != schedule.UsualReplicas || d.IntN(zonesIn) > 0 {
@@ -109,10 +113,11 @@ func drawZones(s *schedule.Schedule) (list []schedule.Fault) {
 	default:
 		s.Nodes, s.Zones, s.NonVoting = 4, []string{"a", "b", "c", far}, []string{"n4"}
 	}
-	s.Zones = append(s.Zones, d.Of("a", "b", "e"), d.Of("b", "c")) // of spare nodes
-	s.Workload.Bound = s.Nodes                                     // other clients leave a node that is cut off
+	s.Zones = append(s.Zones, d.Of("a", "b", "e"), d.Of("b", "c")) // the zones of the spare nodes
+	s.Workload.Bound = s.Nodes                                     // bind a client to each node, because unbound clients avoid a node that is cut off
 	if shard := d.ShardName(); d.IntN(2) == 0 {
-		// A deposed leader and its read replicas are no majority.
+		// Cut off a deposed leader together with its read replicas, which must not count towards a
+		// majority.
 		for _, at := range []float64{0.45, 0.75} {
 			list = append(list, schedule.Fault{ID: "transfer-cut", Mode: shard, Nodes: append([]string{"leader:" + shard}, s.NonVoting...), Amount: 0.002,
 				At: d.Share(at, at+0.05), For: d.Between(700*time.Millisecond, 1300*time.Millisecond)})
@@ -121,8 +126,9 @@ func drawZones(s *schedule.Schedule) (list []schedule.Fault) {
 	return append(list, drawZoneFaults(d)...)
 }
 
-// drawZoneFaults draws nothing for a cluster without zones. With Core the zone stays lost, so the
-// others must recover without it.
+// drawZoneFaults generates the loss of a zone and, in half of the cases, a change of the leader
+// zone. It returns nil for a cluster without zones. If Schedule.Core is set, the zone stays lost,
+// so the other zones must recover without it.
 func drawZoneFaults(d *schedule.Drawer) (list []schedule.Fault) {
 	s := d.Schedule
 	if len(s.Zones) == 0 {

@@ -101,8 +101,8 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 	return r.print(map[string]any{"action": name, "reply": reply})
 }
 
-// initCluster asks one node after the other to create the cluster, until there is one. It does not
-// wait for Retry-After, so that runs begin soon.
+// initCluster asks the nodes in turn to create the cluster, until the cluster exists. It ignores
+// Retry-After, so that runs begin quickly.
 func initCluster(ctx context.Context, c workload.Config) error {
 	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: 3 * time.Second, Retry: client.RetryPolicy{MaxAttempts: 1}})
 	if err != nil {
@@ -122,7 +122,7 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	switch name {
 	case "status":
 		return cl.ClusterStatus(ctx)
-	case "put-expiring": // with the prefix of the applications, so it is not part of the history
+	case "put-expiring": // the key has the prefix of the features' clients, so it is not part of the history
 		_, err := cl.Put(ctx, "~expiring", nil, client.TTL(300*time.Millisecond))
 		return struct{}{}, err
 	case "plan":
@@ -163,7 +163,7 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	return nil, fmt.Errorf("no action %q", name)
 }
 
-// remove asks for the removal of a node until it is not refused.
+// remove requests the removal of a node, and repeats the request for as long as it is refused.
 func remove(ctx context.Context, cl *client.Client, node string) (reply any, err error) {
 	for {
 		if reply, err = cl.RemoveNode(ctx, node); err == nil || client.OutcomeOf(err) != wire.NotApplied {
@@ -187,7 +187,7 @@ type printer struct {
 func (p *printer) broken(err error) {
 	var broken *workload.BrokenPromise
 	if !errors.As(err, &broken) {
-		panic(err) // a mistake of this program
+		panic(err) // a bug in the guest program
 	}
 	p.must(map[string]any{"event": "broken", "broken": broken})
 }

@@ -37,23 +37,24 @@ const (
 	markFile   = ".kvsim" // marks a directory that kvsim wrote and may replace
 )
 
-// ViewerOf is the name of the trace viewer beside a schedule file.
+// ViewerOf returns the file name of the trace viewer page that belongs to a schedule file.
 func ViewerOf(scheduleFile string) string {
 	return strings.TrimSuffix(scheduleFile, ".json") + "." + traceviewer.File
 }
 
-// Directory is the output directory of one run. The files of an earlier run stay until this one has
-// ended.
+// Directory is the output directory of one run. The files of an earlier run in the same directory
+// are kept until the new run has ended.
 type Directory struct {
 	path string
 	log  *os.File
 	text *bufio.Writer
 }
 
-// Kind lists the files that kvsim writes into a directory, as names or patterns.
+// Kind describes a kind of output directory by the files that kvsim writes into it, as names or
+// patterns.
 type Kind []string
 
-// OfRun is the directory of one run.
+// OfRun returns the Kind of the directory of one run.
 func OfRun() Kind {
 	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportDirectory, ReadmeFile, ShrunkFile, traceviewer.File, ViewerOf(ShrunkFile), unfinished}
 }
@@ -61,8 +62,8 @@ func OfRun() Kind {
 // CoverageFile is the profile of a campaign for "go tool cover".
 const CoverageFile = "coverage.out"
 
-// OfCampaign is a directory with the schedules that failed, their trace viewer pages, and the
-// coverage.
+// OfCampaign returns the Kind of a campaign's directory, which has the schedules that failed, their
+// trace viewer pages, and the coverage profile.
 func OfCampaign() Kind { return Kind{"seed-*.json", ViewerOf("seed-*.json"), CoverageFile} }
 
 // MayMake returns the error that Make would return, without changing anything. Call it before a
@@ -110,7 +111,7 @@ func NewDirectory(path string, s *schedule.Schedule) (*Directory, error) {
 		return nil, fmt.Errorf("directory for the run: %w", err)
 	}
 	f := &Directory{path: path, log: log, text: bufio.NewWriterSize(log, 1<<20)}
-	return f, f.write(ScheduleFile, s.Write) // needed also if the run is interrupted
+	return f, f.write(ScheduleFile, s.Write) // write it now, because it is needed even if the run is interrupted
 }
 
 // Log gets the log of the nodes and of the simulation.
@@ -119,9 +120,9 @@ func (f *Directory) Log() io.Writer { return f.text }
 // Record describes a run. It is in the directory of the run, and in the last line of kvsim run.
 type Record struct {
 	*sim.Result
-	Failed []string `json:"oracles"`         // names of failed checks, the first one first
+	Failed []string `json:"oracles"`         // names of the failed checks, in the order in which they failed
 	Why    string   `json:"why,omitempty"`   // why the verdict is not good, as text
-	Patch  *Patch   `json:"patch,omitempty"` // patch of the program; nil: none
+	Patch  *Patch   `json:"patch,omitempty"` // the patch that the programs were built with, or nil
 	// Only after a replay: whether the run was exactly the same as the earlier one. nil: unknown.
 	Same *bool `json:"same,omitempty"`
 }
@@ -180,7 +181,8 @@ func (f *Directory) Finish(s *schedule.Schedule, r *Record) error {
 	return f.replace()
 }
 
-// replace deletes the files of an earlier run and moves the new ones to their place.
+// replace deletes the files of an earlier run, and moves the new files out of the subdirectory
+// "unfinished".
 func (f *Directory) replace() error {
 	if err := OfRun().MayMake(f.path); err != nil {
 		return err
@@ -205,8 +207,8 @@ func (f *Directory) replace() error {
 	return nil
 }
 
-// findings lists the first failure of each oracle, except for those that the report finds by
-// itself.
+// findings lists the first failure of each oracle. It leaves out the linearizability oracles, whose
+// failures the report already shows.
 func findings(r *Record) (list []lin.Finding) {
 	told := map[string]bool{"linearizability": true, "porcupine": true, "replay": true, "methods agree": true}
 	for _, f := range slices.SortedStableFunc(slices.Values(r.Failures), func(a, b cluster.Failure) int { return cmp.Compare(a.ShownAt(), b.ShownAt()) }) {

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// HuntResult is the result of looking for one mutant. Only the times in it depend on the
-// number of workers and the speed of the host.
+// HuntResult is the result of searching for a seed that kills one mutant. Only its times depend on
+// the number of workers and the speed of the host.
 type HuntResult struct {
 	Patch  string  `json:"patch"`
 	Killed bool    `json:"killed"`
@@ -23,7 +23,8 @@ type HuntResult struct {
 	From           uint64 `json:"from"` // first seed of the requested range
 	To             uint64 `json:"to"`
 
-	// Checks that failed in the run that found the bug, the first one first.
+	// Oracles lists the checks that failed in the run that found the bug, in the order in which
+	// they failed.
 	Oracles      []string       `json:"oracles"`
 	CombinedHash                // hashes of the run that found the bug, or of all runs
 	Fired        map[string]int `json:"faults"` // how often each fault had an effect in the same runs
@@ -46,17 +47,19 @@ const (
 // huntCPULimit ends a run in which the patch has caused an endless loop.
 const huntCPULimit = 5 * time.Minute
 
-// Passes reports whether the program without the patch passed a run. Only then a failure of the
-// same seed with the patch is caused by the patch. An undecided run does not count as passed.
+// Passes reports whether r, the result of a run without the patch, counts as passed. Only then can
+// a failure of the same seed with the patch be attributed to the patch. An undecided run does not
+// count as passed.
 func Passes(r *sim.Result) bool { return r.Verdict == sim.Good || r.Verdict == sim.Vacuous }
 
-// Hunt runs seeds with the program that has a mutant until one fails that the program without
-// the bug passes. plainPasses is only called for seeds that have failed. Lower seeds that are still
-// running are run to their end, so the result is always the lowest seed.
+// Hunt runs seeds in the patched lab until it finds a seed that fails with the patch and passes
+// without it. plainPasses runs a schedule without the patch, and is called only for seeds that have
+// failed. Lower seeds that are still running are allowed to finish, so the result is always the
+// lowest such seed.
 func Hunt(ctx context.Context, patched *Lab, plainPasses func(*schedule.Schedule) (bool, error), c Campaign) (HuntResult, error) {
 	var cpu atomic.Int64
 	k, err := hunt(ctx, func(s *schedule.Schedule) *sim.Result {
-		outcome, _ := patched.Do(ctx, Task{Schedule: s, Without: c.Without, CPULimit: huntCPULimit}) // it writes no file
+		outcome, _ := patched.Do(ctx, Task{Schedule: s, Without: c.Without, CPULimit: huntCPULimit}) // Do returns no error for a task that writes no file
 		cpu.Add(int64(outcome.CPU))
 		return outcome.Result
 	}, plainPasses, c)
@@ -95,7 +98,7 @@ func hunt(ctx context.Context, one func(*schedule.Schedule) *sim.Result, plainPa
 // describe summarizes the results up to the seed that found the bug, or all results.
 func (k *HuntResult) describe(results []*sim.Result, found *sim.Result) {
 	if found != nil {
-		// higher seeds that ran at the same time
+		// Ignore the higher seeds that happened to run at the same time.
 		results = slices.DeleteFunc(results, func(r *sim.Result) bool { return r.Seed > found.Seed })
 	}
 	for _, r := range results {

@@ -23,7 +23,7 @@ import (
 
 // Lab holds the compiled programs. It is safe for concurrent use.
 type Lab struct {
-	// A lab has either engine and programs, or, if it is patched, a worker.
+	// An unpatched lab has engine and programs. A patched lab has a worker instead.
 	engine   vm.Engine
 	programs *cluster.Programs
 	worker   *worker
@@ -38,7 +38,7 @@ type Lab struct {
 // NewEngine creates an engine that runs the VMs.
 type NewEngine func(context.Context, vm.Options) (vm.Engine, error)
 
-// Config of a lab. Only Root is needed.
+// Config configures a lab. Only Build.Root is required.
 type Config struct {
 	Build       build.Config
 	Interpreter bool      // slow; to test wazero's compiler
@@ -85,7 +85,7 @@ func (l *Lab) Close() error {
 	return l.engine.Close(context.Background())
 }
 
-// Run runs one simulation in this process. A patched lab cannot: see Do.
+// Run runs one simulation in this process. It cannot be used with a patched lab; use Do instead.
 func (l *Lab) Run(ctx context.Context, s *schedule.Schedule, o cluster.Options) *sim.Result {
 	r, _ := l.simulate(ctx, s, o, nil)
 	return r
@@ -99,7 +99,7 @@ func (l *Lab) simulate(ctx context.Context, s *schedule.Schedule, o cluster.Opti
 	return sim.Run(ctx, s, o), counters
 }
 
-// observed is a program with more environment variables, whose counters are collected.
+// observed wraps a program to give it additional environment variables and to collect its counters.
 type observed struct {
 	program  vm.Program
 	env      []string
@@ -124,8 +124,8 @@ func (l *Lab) Coverage() coverage.Profile {
 	return coverage.Profile{Blocks: l.blocks, Counters: l.counters}
 }
 
-// Draw selects the schedule of a seed. Without classes in d, it uses all that kvorum must tolerate,
-// and rarely one that it must detect.
+// Draw generates the schedule of a seed. If d names no fault classes, Draw chooses among all
+// classes that kvorum must tolerate, and occasionally adds a fault that kvorum must detect.
 func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 	if len(d.Classes) == 0 && !d.All {
 		for _, c := range faults.Classes() {
@@ -145,8 +145,8 @@ func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 // Root is the directory of the Go module that contains the current directory.
 func Root() (string, error) { return testrun.Root() }
 
-// Task is one run and the files to write about it. It is plain data, so that another process can do
-// it.
+// Task describes one run and the files to write about it. It is plain data, so that it can be sent
+// to another process.
 type Task struct {
 	Schedule      *schedule.Schedule
 	Until         string   // see cluster.Options
@@ -155,27 +155,30 @@ type Task struct {
 
 	Viewer    string // file for the trace viewer; "": none
 	Directory string // directory for all files of the run; "": none
-	Patch     *Patch // to name in these files
+	Patch     *Patch // the patch that these files name
 
 	// Only for a patched lab:
-	CPULimit     time.Duration // then the run ends as undecided; 0: no limit
-	FirstFailure bool          // of a failed run, only the first failure is needed
+	CPULimit     time.Duration // CPU time after which the run ends as undecided; 0: no limit
+	FirstFailure bool          // end the run as soon as its first failure is reported
 
 	// Progress, if set, gets the simulated time about once in each simulated second.
 	Progress func(time.Duration) `json:"-"`
 }
 
-// Outcome is the result of a Task. From a patched lab, Result has only its fields with JSON names.
+// Outcome is the result of a Task. If it comes from a patched lab, Result has only the fields that
+// are encoded in JSON.
 type Outcome struct {
 	Result   *sim.Result
 	Counters vm.Counters
 	CPU      time.Duration // measured only by a patched lab
-	// Crash says how a patched simulator has ended before the end of the task; "": it has not. The
-	// verdict is then undecided, unless an oracle had failed before.
+	// Crash describes how a patched simulator exited before it finished the task. It is "" if the
+	// simulator finished. After a crash the verdict is undecided, unless an oracle had already
+	// failed.
 	Crash string
 }
 
-// Do does a task. It returns an error only if a file cannot be written. There always is a result.
+// Do runs a task. It returns an error only if a file cannot be written. Outcome.Result is set even
+// then.
 func (l *Lab) Do(ctx context.Context, t Task) (Outcome, error) {
 	if l.worker == nil {
 		return l.doHere(ctx, t, nil)
@@ -185,7 +188,7 @@ func (l *Lab) Do(ctx context.Context, t Task) (Outcome, error) {
 	return outcome, err
 }
 
-// result does a task that writes no file.
+// result runs a task that writes no file, and returns its result.
 func (l *Lab) result(ctx context.Context, t Task) *sim.Result {
 	outcome, _ := l.Do(ctx, t)
 	return outcome.Result
@@ -210,7 +213,7 @@ func (l *Lab) doHere(ctx context.Context, t Task, failed func(cluster.Failure)) 
 	return outcome, err
 }
 
-// emptyResult is that of a run that has not ended.
+// emptyResult returns the result of a run that has not finished.
 func emptyResult(s *schedule.Schedule) *sim.Result {
 	return &sim.Result{Seed: s.Seed, Verdict: sim.Undecided, Outcomes: map[lin.Outcome]int{}, Fired: map[string]int{}, Reached: map[string]int{}}
 }
@@ -230,8 +233,8 @@ type Campaign struct {
 // Size is the number of seeds.
 func (c Campaign) Size() int { return int(c.To - c.From + 1) }
 
-// Campaign runs all seeds and returns the results, sorted by seed. Seeds begin in their order, so
-// when one has ended, all lower ones have ended or are running.
+// Campaign runs all seeds and returns the results, sorted by seed. Seeds start in ascending order,
+// so when a seed has ended, all lower seeds have ended or are running.
 func (l *Lab) Campaign(ctx context.Context, c Campaign) []*sim.Result {
 	return c.run(ctx, func(s *schedule.Schedule) *sim.Result { return l.result(ctx, Task{Schedule: s, Find: c.Find}) })
 }

@@ -164,8 +164,9 @@ func names(changes []patch.Change) string {
 	return strings.Join(list, ", ")
 }
 
-// NewCombined is like NewPatched, with many mutants in one build. patch.Switch in Task.Env
-// activates one. leftOut says, by name, why some need a build of their own.
+// NewCombined is like NewPatched, but builds many mutants into the same programs. To activate a
+// mutant, put its patch.Switch into Task.Env. leftOut has the mutants that need their own build, by
+// name, each with the reason.
 func NewCombined(ctx context.Context, c Config, list []mutants.Mutant) (l *Lab, leftOut map[string]error, err error) {
 	tree, err := patch.OpenTree(ctx, c.Build.Root)
 	if err != nil {
@@ -195,8 +196,9 @@ func NewCombined(ctx context.Context, c Config, list []mutants.Mutant) (l *Lab, 
 // hundred megabytes, and usually one bug is examined at a time.
 const keptPatched = 4
 
-// patchedCache creates the cache directory of a program and deletes those that have not been used
-// for the longest time. No process deletes a directory before the returned file is closed.
+// patchedCache creates and opens the cache directory of a patched program, and deletes the least
+// recently used directories of other programs. The returned file holds a lock that keeps other
+// processes from deleting the directory until the file is closed.
 func patchedCache(directory, hash string) (*os.File, error) {
 	own := filepath.Join(directory, hash)
 	if err := os.MkdirAll(own, 0o755); err != nil {
@@ -224,7 +226,8 @@ func removeUnlessUsed(path string) error {
 	return os.RemoveAll(path)
 }
 
-// forget deletes all but the newest entries of a directory.
+// forget deletes all but the kept most recently used entries of a directory. It skips entries that
+// are in use.
 func forget(directory string, kept int) error {
 	list, err := os.ReadDir(directory)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // Some failures need a coincidence, such as a read in the one millisecond between two messages. Any
-// change of earlier events can make such a failure disappear, even if the events do not matter.
-// Therefore each shorter schedule is tried several times with different seeds.
+// change to earlier events can make such a failure disappear, even if those events are not part of
+// its cause. Each shorter schedule is therefore tried with several different seeds.
 
 // A schedule of this size is short enough to read.
 const (
@@ -17,8 +17,8 @@ const (
 	fewOperations = 30
 )
 
-// costlyRun is the length of a run from which only few can be tried. Such a run is made shorter
-// before anything else.
+// costlyRun is the duration above which runs are so slow that only a few can be tried. The shrinker
+// shortens such a run before it tries anything else.
 const costlyRun = schedule.Duration(15 * time.Second)
 
 // reseedTries is the number of seeds that are tried, including the original one.
@@ -64,11 +64,11 @@ func (k *shrinker) dropFaults() {
 	}
 }
 
-// leads is the time at which a shard has a leader. Faults before that have little effect.
+// leads is the time by which a shard usually has a leader. Earlier faults have little effect.
 const leads = schedule.Duration(2 * time.Second)
 
-// secondHalf removes the first half of the run. Faults of the second half happen earlier by the
-// same time.
+// secondHalf keeps only the second half of the run, and moves the faults of that half earlier
+// accordingly. It also keeps the faults before the time leads.
 func secondHalf(s *schedule.Schedule) {
 	half := s.Duration / 2
 	s.Duration -= half

@@ -52,7 +52,7 @@ func MayWriteSchedule(name string) error {
 		return nil // an empty file can be replaced
 	case info.Mode().IsRegular():
 		if s, err := ReadSchedule(name); err == nil && s.Nodes > 0 {
-			// nodes: other JSON files may have a version too
+			// Nodes is checked too, because other JSON files may also have a field "version".
 			return nil
 		}
 	}

@@ -18,7 +18,8 @@ type Shrunk struct {
 	Operations int // number of operations in the run
 	Runs       int
 	Duration   time.Duration
-	// The schedule also fails without the mutant, so the bug is not the cause.
+	// Unrepeatable is set if the schedule also fails without the mutant, so that the mutant is not
+	// the cause of the failure.
 	Unrepeatable bool
 }
 
@@ -26,17 +27,17 @@ type Shrunk struct {
 type Shrinking struct {
 	Oracle string // the check that must still fail
 	Runs   int    // maximum number of runs; 0: only the context limits them
-	// Passes reports whether the program without the mutant passes a schedule. It is called
-	// for schedules with another seed, and for the last one. nil: there is no mutant.
+	// Passes reports whether a schedule passes without the mutant. It is called for schedules whose
+	// seed was changed, and for the final schedule. It is nil if there is no mutant.
 	Passes func(*schedule.Schedule) bool
 	Log    func(format string, args ...any) // progress; nil: none
 }
 
-// Shrink looks for a shorter schedule that makes the same check fail, until the context ends. First
-// it removes what comes after the failure and most operations, which makes all further runs faster.
-// Then it removes faults by delta debugging (Zeller and Hildebrandt, 2002), clients and flags, and
-// shortens the remaining faults. If the schedule is still too long to read, it tries other seeds
-// (see reseed.go).
+// Shrink looks for a shorter schedule that makes the same check fail, until it finds no improvement
+// or the context ends. It first removes everything after the failure and most operations, which
+// makes all later runs faster. It then removes faults by delta debugging (Zeller and Hildebrandt,
+// 2002), removes clients and flags, and shortens the remaining faults. If the schedule is still too
+// long to read, it tries other seeds (see reseed.go).
 func (l *Lab) Shrink(ctx context.Context, s *schedule.Schedule, how Shrinking) Shrunk {
 	run := func(s *schedule.Schedule) *sim.Result { return l.result(ctx, Task{Schedule: s, Until: how.Oracle}) }
 	return shrink(ctx, s, how, run)
@@ -156,14 +157,16 @@ func (k *shrinker) operations() {
 	}
 }
 
-// bound is the current limit for the number of operations. The history may have more, because a
-// batch counts as one, and the final reads and writes do not count.
+// bound returns the current limit on the number of operations. The history may have more operations
+// than the limit, because a batch counts as one operation, and the final reads and writes are not
+// counted.
 func (k *shrinker) bound() int {
 	return min(k.best.Operations, cmp.Or(k.best.Schedule.Workload.Operations, k.best.Operations))
 }
 
-// duration ends the run soon after the failure. Some failures are only found at the end; then it
-// tries half of the time, and half of that.
+// duration tries to end the run one second after the failure. If that does not work, for example
+// because the failure is detected only at the end of the run, it halves the duration for as long as
+// the check still fails.
 func (k *shrinker) duration() {
 	i := slices.IndexFunc(k.best.Result.Failures, func(f cluster.Failure) bool { return f.Oracle == k.Oracle })
 	at := schedule.Duration((k.best.Result.Failures[i].At + 1) * float64(time.Second))

@@ -58,7 +58,8 @@ type Summary struct {
 	NeverMet []string      `json:"features_never_met"`
 	// Faults and situations that occurred in too few seeds.
 	Dead []string `json:"dead"`
-	// Those that are below their share, but perhaps by chance.
+	// Scarce lists the faults and situations that occurred in too few seeds, but for which chance
+	// is a possible explanation.
 	Scarce   []string    `json:"scarce"`
 	Leaders  int         `json:"median_leader_changes"`
 	Installs float64     `json:"share_with_install_snapshot"`
@@ -142,7 +143,7 @@ func medianLeaders(results []*sim.Result) int {
 	return leaders[len(leaders)/2]
 }
 
-// shareThatReached is the share of seeds in which a situation occurred, from 0 to 1.
+// shareThatReached returns the fraction of seeds in which a probe was reached, from 0 to 1.
 func (s *Summary) shareThatReached(probe string) float64 {
 	return float64(s.Reached[probe].Seeds) / float64(s.Seeds)
 }
@@ -162,7 +163,8 @@ func (s *Summary) sortFailing() {
 	}
 }
 
-// oraclesOf never returns nil.
+// oraclesOf returns the oracles that failed in a run. The result is never nil, so that JSON has []
+// and not null.
 func oraclesOf(r *sim.Result) []string { return append([]string{}, r.Oracles()...) }
 
 func rank(v sim.Verdict) int {
@@ -178,19 +180,23 @@ func count(total map[string]Seen, one map[string]int) {
 	}
 }
 
-// judged is the number of seeds from which a campaign says what occurred too rarely.
+// judged is the minimum number of seeds that a campaign needs in order to report what occurred too
+// rarely.
 const judged = 200
 
-// The least share of the seeds in which something must occur: a fault or a probe, and a rare probe.
+// leastShare is the minimum fraction of seeds in which each fault and each probe must occur.
+// leastRareShare applies instead to probes that are marked as rare.
 const (
 	leastShare     = 0.01
 	leastRareShare = 0.001
 )
 
-// significance is low because hundreds of shares are tested at once.
+// significance is the significance level for reporting something as dead. It is low because
+// hundreds of faults and probes are tested at once.
 const significance = 0.001
 
-// dead lists what occurred too rarely. Faults beyond Raft are not drawn at all.
+// dead fills s.Dead and s.Scarce with the faults and probes that occurred too rarely. It skips
+// faults that Raft does not tolerate, because default seeds never generate them.
 func (s *Summary) dead() {
 	for _, c := range faults.Classes() {
 		if c.Tier == faults.Tolerated || c.Tier == faults.Detectable {

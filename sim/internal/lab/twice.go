@@ -23,9 +23,10 @@ type Difference struct {
 	First string `json:"first_differing"` // the first records that differ
 }
 
-// Twice runs all seeds of a campaign on all CPUs, and then again on one CPU with the
-// other lab. The results must not depend on that. It returns the differences, sorted by seed, and
-// the results of the first runs. The other lab must have the same programs; it can be l.
+// Twice checks that runs are deterministic. It runs all seeds of a campaign in l on all CPUs, and
+// then again in the other lab on one CPU. It returns the seeds whose two runs differ, in ascending
+// order, and the results of the first runs. The other lab must have the same programs; it can be l
+// itself.
 func (l *Lab) Twice(ctx context.Context, c Campaign, other *Lab) ([]Difference, []*sim.Result, error) {
 	first := l.Campaign(ctx, c)
 	before := runtime.GOMAXPROCS(1)
@@ -78,7 +79,7 @@ type firstDifference struct {
 	found  string
 }
 
-// Write expects complete records.
+// Write implements io.Writer. b must consist of complete trace records.
 func (p *firstDifference) Write(b []byte) (int, error) {
 	n := len(b)
 	for ; len(b) >= vm.RecordBytes && p.found == ""; b = b[vm.RecordBytes:] {

@@ -30,9 +30,10 @@ const (
 	clientFile = "client.wasm"
 )
 
-// worker is a kvsim that was built with the same patch as the simulated programs. A real bug would
-// be in the code that the oracles link, too. Each task gets a process of its own, as such a
-// simulator may crash or hang.
+// worker is a kvsim executable that was built with the same patch as the simulated programs. The
+// simulator is patched too, because a real bug would also be in the code that the oracles share
+// with the server. Each task runs in its own process, because a patched simulator may crash or
+// hang.
 type worker struct {
 	executable string
 	directory  *os.File // see patchedCache
@@ -73,8 +74,9 @@ func (w *worker) install(ctx context.Context, c build.Config, built build.Progra
 	return nil
 }
 
-// build names the executable by its hash, so that a later build does not replace it while it is in
-// use. The other name saves the go command from linking it again.
+// build builds the worker. It gives the executable a name that contains its hash, so that a later
+// build cannot replace it while it is in use. The same file also keeps a stable name, "latest-...",
+// so that the go command does not link it again if nothing has changed.
 func (w *worker) build(ctx context.Context, c build.Config) error {
 	info, _ := debug.ReadBuildInfo()
 	latest := filepath.Join(w.directory.Name(), fmt.Sprintf("latest-%.8x", sha256.Sum256([]byte(c.Root+info.Path))))
@@ -93,7 +95,7 @@ func (w *worker) build(ctx context.Context, c build.Config) error {
 }
 
 func (w *worker) command(ctx context.Context, t Task) *exec.Cmd {
-	input, _ := json.Marshal(request{w.directory.Name(), t}) // plain data
+	input, _ := json.Marshal(request{w.directory.Name(), t}) // cannot fail, because a request is plain data
 	cmd := exec.CommandContext(ctx, w.executable, "worker")
 	cmd.Stdin, cmd.Env = bytes.NewReader(input), append(os.Environ(), t.Env...)
 	return cmd
@@ -149,7 +151,8 @@ func follow(r io.Reader, t Task, soFar *sim.Result) message {
 	}
 }
 
-// Work is the command "kvsim worker": it does the one task that a patched lab sends.
+// Work implements the command "kvsim worker". It reads one task that a patched lab sends, and runs
+// it.
 func Work(ctx context.Context, engine NewEngine, stdin io.Reader, stdout io.Writer) error {
 	var r request
 	if err := json.NewDecoder(stdin).Decode(&r); err != nil {
@@ -174,7 +177,8 @@ func Work(ctx context.Context, engine NewEngine, stdin io.Reader, stdout io.Writ
 	return out.Encode(last)
 }
 
-// mapFile saves each run a copy of the programs. The mapping lasts as long as the process.
+// mapFile maps a file into memory, so that each worker process does not need its own copy of the
+// programs. The mapping lasts until the process exits.
 func mapFile(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -188,7 +192,8 @@ func mapFile(name string) ([]byte, error) {
 	return syscall.Mmap(int(f.Fd()), 0, int(info.Size()), syscall.PROT_READ, syscall.MAP_PRIVATE)
 }
 
-// limitCPU leaves the limit to the kernel: nothing else ends a loop in a simulated program.
+// limitCPU makes the kernel end this process once it has used the given CPU time. Nothing else can
+// interrupt an endless loop in a simulated program. A limit of 0 means no limit.
 func limitCPU(limit time.Duration) error {
 	if limit == 0 {
 		return nil

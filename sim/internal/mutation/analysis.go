@@ -23,13 +23,13 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Config of an Analysis.
+// Config configures an Analysis.
 type Config struct {
 	Lab     lab.Config       // Build.Root and Build.Say are needed
-	Mutants []mutants.Mutant // all that are built
+	Mutants []mutants.Mutant // all mutants to build
 	Limits
 	Defaults schedule.Defaults
-	Flags    string // that gave Defaults
+	Flags    string // the command line flags from which Defaults was derived
 }
 
 // Analysis holds the builds and the runs so far. It is safe for concurrent use.
@@ -37,7 +37,8 @@ type Analysis struct {
 	config   Config
 	journal  *journal
 	combined *lab.Lab
-	// separate builds the mutants that are not in combined, by name; plain is their baseline.
+	// separate has, by name, a function that builds the lab of each mutant that is not in combined.
+	// plain builds the unpatched lab with which those mutants are compared.
 	separate map[string]func() (*lab.Lab, error)
 	plain    func() (*lab.Lab, error)
 	tests    map[string][]string // see mutants.Tests
@@ -46,7 +47,8 @@ type Analysis struct {
 	opened []*lab.Lab // guarded by mu
 }
 
-// New builds all mutants. The context also ends later runs. The caller must close the analysis.
+// New builds all mutants. Canceling ctx also interrupts later runs. The caller must close the
+// analysis.
 func New(ctx context.Context, c Config) (*Analysis, error) {
 	cache, err1 := os.UserCacheDir()
 	tests, err2 := mutants.Tests(c.Lab.Build.Root)
@@ -95,8 +97,9 @@ func (a *Analysis) Close() (err error) {
 	return err
 }
 
-// Try tries seeds, and for a survivor the test or schedule of its header. The result has no Origin.
-// After an error, it has what was known before.
+// Try tries to kill mutant m with seeds. If m survives them, Try runs the test or schedule that the
+// "killed-by" line of its patch names. The result's Origin is not set. If Try returns an error, the
+// result holds what was known before the error.
 func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
 	result, err := a.config.search(a.journal, m.Name)
 	if err != nil || result.Status() != results.Survived {
@@ -111,8 +114,9 @@ func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
 	return result, err
 }
 
-// TryHeaderFirst is like Try, but runs no seed if the test or schedule of the header kills the
-// mutant. It is for mutants that are known to survive the seeds, which would use the whole budget.
+// TryHeaderFirst is like Try, but first runs the test or schedule that the "killed-by" line of the
+// patch names, and runs no seeds if that kills the mutant. It is meant for mutants that are known
+// to survive the seeds, and would otherwise use up their whole budget.
 func (a *Analysis) TryHeaderFirst(m mutants.Mutant) (results.Mutant, error) {
 	switch isKilled, err := a.headerKills(m); {
 	case err != nil:
@@ -123,7 +127,8 @@ func (a *Analysis) TryHeaderFirst(m mutants.Mutant) (results.Mutant, error) {
 	return a.Try(m)
 }
 
-// headerKills reports whether the test or schedule of the header fails only with the mutant.
+// headerKills reports whether the test or schedule in the mutant's "killed-by" line fails with the
+// mutant and passes without it.
 func (a *Analysis) headerKills(m mutants.Mutant) (bool, error) {
 	if m.KilledBy == "" {
 		return false, nil
@@ -140,7 +145,8 @@ func (a *Analysis) headerKills(m mutants.Mutant) (bool, error) {
 // shows a real bug. It includes the seeds of earlier analyses of the same build, and is never nil.
 func (a *Analysis) FailedBaselines() []string { return a.journal.failedBaselines() }
 
-// execute returns an error for an interrupted run, which says nothing.
+// execute runs one trial. It returns an error if the run was interrupted, because its result is
+// then meaningless.
 func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 	l := a.combined
 	if open := a.separate[t.Mutant]; open != nil {
@@ -165,8 +171,8 @@ func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 	return r, err
 }
 
-// A run with a mutant may take slowdown times the CPU time of its baseline, and extraCPU: oracles
-// of liveness fail only after a long wait.
+// A run with a mutant may use slowdown times the CPU time of its baseline, plus extraCPU. The extra
+// time is needed because liveness oracles fail only after a long wait.
 const (
 	slowdown = 4
 	extraCPU = 30 * time.Second
@@ -204,8 +210,8 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 	return r, nil
 }
 
-// keepFiles repeats a failed baseline to write its log and reports. The plain build makes another
-// run of the same seed, so "kvsim run" cannot show this one.
+// keepFiles repeats a failed baseline run in order to write its log and reports. "kvsim run" cannot
+// reproduce that run, because the same seed gives a different run in a build without the mutants.
 func (a *Analysis) keepFiles(ctx context.Context, task lab.Task) {
 	name := fmt.Sprintf("kvsim-baseline-%d", task.Schedule.Seed)
 	task.Directory, task.FirstFailure = filepath.Join(a.config.Lab.Build.Root, name), false
@@ -216,7 +222,8 @@ func (a *Analysis) keepFiles(ctx context.Context, task lab.Task) {
 	a.config.Lab.Build.Say("the files of a run that failed without a mutant are in %s", task.Directory)
 }
 
-// testTimeout ends a test that waits for ever because of a mutant, which counts as its failure.
+// testTimeout ends a test that hangs because of a mutant. The timeout counts as a failure of the
+// test.
 const testTimeout = "90s"
 
 // confirmFailure repeats a failed test once, because a test in real time can fail by chance.
@@ -227,7 +234,8 @@ func confirmFailure(test func() (run, error)) (run, error) {
 	return test()
 }
 
-// test runs a Go test in each package that has one of this name, until it fails.
+// test runs the Go test t.KilledBy in each package that has a test of that name. It stops at the
+// first failure.
 func (a *Analysis) test(ctx context.Context, l *lab.Lab, t trial) (run, error) {
 	r := run{Verdict: sim.Good}
 	for _, directory := range a.tests[t.KilledBy] {
@@ -236,7 +244,8 @@ func (a *Analysis) test(ctx context.Context, l *lab.Lab, t trial) (run, error) {
 			return r, err
 		}
 		cmd := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.timeout="+testTimeout, "-test.run=^"+t.KilledBy+"$")
-		// The test would otherwise leave a file in the checkout, and take long to shrink its input.
+		// Without the RAPID variables, a failing property test would leave a file in the checkout
+		// and spend a long time shrinking its input.
 		cmd.Dir, cmd.Env = directory, append(os.Environ(), patch.Switch(t.Mutant), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms")
 		out, err := cmd.CombinedOutput()
 		if !bytes.Contains(out, []byte("=== RUN")) || !cmd.ProcessState.Exited() {

@@ -15,7 +15,7 @@ import (
 type trial struct {
 	Mutant string `json:"mutant,omitempty"` // "": the baseline
 	Seed   uint64 `json:"seed,omitempty"`
-	// KilledBy is a test or a schedule to run in place of the seed.
+	// KilledBy is a test or a schedule to run instead of the seed.
 	KilledBy string `json:"killed_by,omitempty"`
 }
 
@@ -26,17 +26,17 @@ func (t trial) input() string { return cmp.Or(t.KilledBy, fmt.Sprint("seed ", t.
 type run struct {
 	trial
 	Verdict sim.Verdict   `json:"verdict"`
-	Oracle  string        `json:"oracle,omitempty"` // that failed first
+	Oracle  string        `json:"oracle,omitempty"` // the oracle that failed first
 	Detail  string        `json:"detail,omitempty"` // why the verdict is not good
 	CPU     time.Duration `json:"cpu_nanoseconds"`
-	Reached []string      `json:"reached,omitempty"` // names of mutants; only of a baseline
+	Reached []string      `json:"reached,omitempty"` // baselines only: the mutants whose changes the run reached
 	// PlainFails is set if a mutant has its own build, and the build without patches fails too.
 	PlainFails bool `json:"plain_fails,omitempty"`
 }
 
-// journal runs each trial only once, and keeps the runs in a file. It reads back only those of
-// seeds, because tests and schedules can change while the build stays the same. It is safe for
-// concurrent use.
+// journal runs each trial only once, and saves the runs in a file. When it is opened, it reloads
+// only the runs of seeds, because tests and schedules can change while the build stays the same. It
+// is safe for concurrent use.
 type journal struct {
 	file    string
 	execute func(trial) (run, error)
@@ -57,7 +57,8 @@ func openJournal(file string, execute func(trial) (run, error)) (*journal, error
 	return j, err
 }
 
-// peek runs nothing. The verdict is "" unless the trial has ended.
+// peek returns the result of a trial without running it. The verdict is "" if the trial has not
+// ended.
 func (j *journal) peek(t trial) (r run, isRunning bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -65,7 +66,8 @@ func (j *journal) peek(t trial) (r run, isRunning bool) {
 	return r, !hasEnded && j.begun[t] != nil
 }
 
-// get waits if another goroutine runs the same trial.
+// get returns the result of a trial, and runs the trial if necessary. If another goroutine is
+// running the same trial, get waits for its result.
 func (j *journal) get(t trial) (run, error) {
 	if r, _ := j.peek(t); r.Verdict != "" {
 		return r, nil
@@ -91,7 +93,8 @@ func (j *journal) add(t trial) (run, error) {
 	return r, results.AppendLine(j.file, r)
 }
 
-// failedBaselines is sorted and never nil.
+// failedBaselines lists the seeds, tests and schedules that failed without a mutant. The result is
+// sorted and never nil.
 func (j *journal) failedBaselines() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 // Limits bound the search for each mutant.
 type Limits struct {
 	From, To uint64 // seeds
-	// Budget is the CPU time of a mutant's runs after which no further one begins. A seed that
-	// alone takes longer is skipped.
+	// Budget is the CPU time for each mutant. Once a mutant's runs have used it, no further run
+	// begins. A seed whose baseline alone takes longer than Budget is skipped.
 	Budget time.Duration
 }
 
@@ -42,7 +42,8 @@ func (l Limits) search(j *journal, name string) (results.Mutant, error) {
 	return l.summarize(j, name, spent), nil
 }
 
-// baseline runs a later seed instead of waiting while another goroutine runs this one.
+// baseline returns the run of a seed without a mutant. If another goroutine is already running that
+// baseline, it uses the waiting time to run the baseline of a later seed.
 func (l Limits) baseline(j *journal, seed uint64) (run, error) {
 	for next := seed; next <= l.To; next++ {
 		if _, isRunning := j.peek(trial{Seed: next}); !isRunning {

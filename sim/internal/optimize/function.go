@@ -13,7 +13,8 @@ const (
 
 func loadStackPointer() []byte { return []byte{opGlobalGet, 0, opLocalSet, localStackPointer} }
 
-// startOfCall makes space for the return address.
+// startOfCall returns the instructions with which each Go call begins. They make room for the
+// return address on the stack.
 func startOfCall() []byte { return []byte{opLocalGet, localStackPointer, opI32Const, 8, opI32Sub} }
 
 // function is the body of a Go function. cmd/internal/obj/wasm writes it like this, with the outer
@@ -31,7 +32,7 @@ func startOfCall() []byte { return []byte{opLocalGet, localStackPointer, opI32Co
 type function struct {
 	localGroups  int
 	locals       []byte // the declarations of these groups
-	scratchLocal int    // the first index that is not used
+	scratchLocal int    // the first unused index of a local variable
 	mayStop      bool   // it has the outer block
 	hasJumps     bool   // it has the loop
 	segmentOf    []int  // by pc
@@ -41,8 +42,8 @@ type function struct {
 // segment is code that can be entered only at its beginning.
 type segment struct {
 	pieces []piece
-	// The runtime may resume the function here: at its start, after a call, and before the call of
-	// deferreturn if a panic was recovered.
+	// isResumed is set if the runtime may resume the function at this segment. It does so at the
+	// function's start, after a call, and before the call of deferreturn if a panic was recovered.
 	isResumed bool
 }
 
@@ -137,7 +138,7 @@ func (f *function) endingAfterLoop() []byte {
 	return []byte{opUnreachable, opEnd}
 }
 
-// parseSegment reads a segment that has so many others after it.
+// parseSegment reads one segment. following is the number of segments after it.
 func (f *function) parseSegment(r *reader, following int) (pieces []piece) {
 	var code []byte
 	var recent [2]instruction // the last two in code, the newest first
@@ -190,13 +191,15 @@ func (f *function) markResumed() {
 	}
 }
 
-// beginsWithCall skips the instructions nop, which Go writes where it has inlined a function.
+// beginsWithCall reports whether the segment begins with a call. It ignores leading nop
+// instructions, which Go emits where it has inlined a function.
 func (s *segment) beginsWithCall() bool {
 	const nop = string(rune(opNop))
 	return len(s.pieces) > 0 && bytes.HasPrefix(bytes.TrimLeft(s.pieces[0].code, nop), startOfCall())
 }
 
-// firstPC returns the least pc of a segment, or one more than the greatest if there is none.
+// firstPC returns the lowest pc of a segment. If there is no such segment, it returns the highest
+// pc plus one.
 func (f *function) firstPC(segment int) int {
 	pc, _ := slices.BinarySearch(f.segmentOf, segment)
 	return pc

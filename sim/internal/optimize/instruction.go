@@ -39,8 +39,8 @@ const (
 	opI32Eq        = 0x46
 	opI32Sub       = 0x6b
 	opLastNumeric  = 0xc4
-	opExtended     = 0xfc // a second byte says which
-	opVector       = 0xfd // the same
+	opExtended     = 0xfc // a prefix; the next byte selects the instruction
+	opVector       = 0xfd // also a prefix
 
 	lastTruncation = 7
 	memoryCopy     = 10
@@ -126,7 +126,8 @@ type instruction struct {
 
 func (i instruction) is(op byte, operand int64) bool { return i.op == op && i.operand == operand }
 
-// instruction reads the next one. It knows those that Go's compiler writes inside a segment.
+// instruction reads the next instruction. It supports only the instructions that Go's compiler
+// emits inside a segment.
 func (r *reader) instruction() instruction {
 	start := r.rest
 	i := instruction{op: r.byte()}

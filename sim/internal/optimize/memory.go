@@ -10,11 +10,11 @@ const (
 
 	maxInlineBytes = 128 // the vectors of a copy fit into the registers of a CPU
 
-	scratchLocals = 2 // the addresses of a copy
+	scratchLocals = 2 // for the source and target addresses of a copy
 )
 
-// appendInstruction appends an instruction to code, which ends with the recent ones. A short copy
-// or fill of constant length becomes loads and stores of vectors.
+// appendInstruction appends instruction i to code. recent holds the last two instructions in code,
+// newest first. A short copy or fill of constant length is replaced with vector loads and stores.
 func (f *function) appendInstruction(code []byte, recent [2]instruction, i instruction) []byte {
 	length := int(recent[0].operand)
 	if i.op != opExtended || recent[0].op != opI32Const || length < vectorBytes || length > maxInlineBytes {
@@ -53,7 +53,8 @@ func (f *function) appendClear(code []byte, length int) []byte {
 	return code
 }
 
-// vectorOffsets covers so many bytes with vectors. The last two may overlap.
+// vectorOffsets returns the offsets of vectors that together cover length bytes. The last two
+// vectors may overlap.
 func vectorOffsets(length int) (offsets []int) {
 	for offset := 0; offset < length; offset += vectorBytes {
 		offsets = append(offsets, min(offset, length-vectorBytes))

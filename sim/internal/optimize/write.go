@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// maxComparisons is the number of targets that a loop tries before it uses its table. Most loops
-// have no more, and CPUs predict a comparison better.
+// maxComparisons is the number of entry points that a loop tests with comparisons before it falls
+// back to its branch table. Most loops have no more entry points than that, and CPUs predict a
+// comparison better than a table.
 const maxComparisons = 4
 
-// loop is a range of segments that contains backward jumps, with their targets. Loops that overlap
-// are one. WebAssembly can enter a loop only at its top, so a jump into it, or backwards in it,
-// still sets pc.
+// loop is a range of segments that contains backward jumps together with their targets. Overlapping
+// loops are merged. WebAssembly can enter a loop only at its top, so a jump into a loop, or
+// backwards within it, still has to set pc.
 type loop struct {
 	first, last int
 	entries     []int // the pc of each such jump
@@ -27,20 +28,20 @@ type labelKind int
 
 const (
 	beforeSegment labelKind = iota
-	beforeLoop              // outside of it
+	beforeLoop              // just before the loop, outside of it
 	topOfLoop
 	stopped // the outer block of the function
 	invalid // a pc at which no function is resumed: the program ends
 )
 
-// writer writes one function anew.
+// writer writes the optimized version of one function.
 type writer struct {
 	*function
 	out      []byte
 	loopOf   []*loop // by segment; nil outside of loops
 	isTarget map[label]bool
-	depth    int           // of open blocks
-	depthOf  map[label]int // with its own block
+	depth    int           // number of open blocks
+	depthOf  map[label]int // the depth inside each label's block
 }
 
 func (f *function) write() []byte {
@@ -110,7 +111,8 @@ func (w *writer) findTargets() {
 	}
 }
 
-// target is where a jump from a segment goes first.
+// target returns the label to which a jump from segment from to pc branches. If that is the start
+// of a loop, the loop then dispatches on pc.
 func (w *writer) target(from, pc int) label {
 	switch to := w.segmentOf[pc]; {
 	case to <= from:
@@ -122,7 +124,7 @@ func (w *writer) target(from, pc int) label {
 	}
 }
 
-// fromOutside is the way to a segment for code that is not in its loop.
+// fromOutside returns the label through which code outside a segment's loop reaches the segment.
 func (w *writer) fromOutside(segment int) label {
 	if l := w.loopOf[segment]; l != nil {
 		return label{beforeLoop, l.first}
@@ -130,7 +132,8 @@ func (w *writer) fromOutside(segment int) label {
 	return label{beforeSegment, segment}
 }
 
-// writeResumption lets an ordinary call, which has pc 0, pass the table.
+// writeResumption writes the branch table that resumes the function. An ordinary call, which has pc
+// 0, skips the table.
 func (w *writer) writeResumption() {
 	w.out = append(w.out, opLocalGet, localPC, opIf, noResult)
 	w.depth++
@@ -199,7 +202,8 @@ func (w *writer) writeSegment(number int) {
 
 func (w *writer) setPC(pc int) { w.out = append(appendConstant(w.out, pc), opLocalSet, localPC) }
 
-// branch appends a branch from inside so many blocks of a segment.
+// branch appends a branch to a label. inner is the number of the segment's own blocks that are open
+// at the branch.
 func (w *writer) branch(op byte, to label, inner int) {
 	w.out = appendIndexed(w.out, op, inner+w.depth-w.depthOf[to])
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 )
 
-// administration is the oracle of this name: an action that was acknowledged is done, and one that
-// was refused is not.
+// administration implements the oracle "administration": an administrator's action that was
+// acknowledged must have taken effect, and an action that was refused must not.
 type administration struct {
 	*cluster.Cluster
 	actions []*action
@@ -26,10 +26,11 @@ type action struct {
 	words        []string // see the flag -action of sim/internal/guest
 	outcome      wire.Outcome
 	began, ended time.Duration
-	newShard     wire.Shard // of an acknowledged split
+	newShard     wire.Shard // the shard created by an acknowledged split
 }
 
-// recordAction checks the reply of a client that has just been started with the command.
+// recordAction records the command of an administrator's client that has just been started, and
+// checks the client's reply when it exits.
 func (ad *administration) recordAction(command string, c *cluster.Client) {
 	a := &action{words: strings.Split(command, " "), outcome: wire.Unknown, began: ad.Timeline.Elapsed()}
 	ad.actions = append(ad.actions, a)
@@ -73,7 +74,9 @@ func (ad *administration) wrongReply(a *action, text json.RawMessage) string {
 	return ""
 }
 
-// wrongTransfer accepts an outdated leader if nothing was to be done: any replica may say that.
+// wrongTransfer returns what is wrong with the reply to a leadership transfer, or "". A reply that
+// says that no transfer was needed may name an outdated leader, because any replica may give that
+// reply.
 func (ad *administration) wrongTransfer(a *action, reply wire.TransferReply) string {
 	leader := ad.Topology.Node(reply.Leader)
 	switch shard := int(reply.Shard); {
@@ -97,8 +100,9 @@ func (ad *administration) missingSnapshot(shard int, indexes map[string]uint64) 
 	return ""
 }
 
-// contradictedAction compares the actions with a slot table that has no unfinished split. It
-// returns an error text or "".
+// contradictedAction checks that the slot table, which must have no unfinished split, agrees with
+// the outcomes of the administrators' actions. It returns a description of the first contradiction,
+// or "".
 func (ad *administration) contradictedAction(table wire.Table, automaticSplits int) string {
 	most := ad.Schedule.Shards + automaticSplits
 	for _, a := range ad.actions {
@@ -126,8 +130,9 @@ func (ad *administration) contradictedAction(table wire.Table, automaticSplits i
 	return ad.contradictedSettings(table.Settings)
 }
 
-// possibleLastActions lists the actions for a node that may have taken effect last. To join counts
-// as "undrain". An action with an unknown outcome can take effect at any later time.
+// possibleLastActions lists the actions on node n that may have been the last to take effect.
+// Joining the cluster counts as "undrain". An action with an unknown outcome can take effect at any
+// later time.
 func (ad *administration) possibleLastActions(n *cluster.Node) (names []string) {
 	join := &action{words: []string{"undrain"}, outcome: wire.Applied}
 	if n.Damage == cluster.DamageWiped {

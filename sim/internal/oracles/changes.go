@@ -15,11 +15,12 @@ import (
 )
 
 // finishTime is the time in which a cluster must finish all splits and moves after the last fault.
-// Replicas move one after the other, about one step a second, and leaders stay for 10 s.
+// It is long because replicas move one after the other, at about one step per second, and because
+// the cluster waits 10 s before it moves a leadership.
 const finishTime = 90 * time.Second
 
-// eventually fails the oracle unless problem returns "" within the limit. It asks less and less
-// often, because each question takes CPU time.
+// eventually polls problem until it returns "", and fails the oracle if that does not happen within
+// limit. The pauses between the polls grow, because each poll costs CPU time.
 func (lv *liveness) eventually(oracle string, limit time.Duration, problem func() string) {
 	end := lv.Timeline.Now().Add(limit)
 	lv.seenCommits = map[wire.Shard]uint64{}
@@ -36,8 +37,9 @@ func (lv *liveness) eventually(oracle string, limit time.Duration, problem func(
 	}
 }
 
-// checkChangesEnd repairs all nodes. Then splits and moves must end as the administrators were
-// told, lost replicas must be replaced, and logs compacted.
+// checkChangesEnd repairs all nodes. It then checks that splits and moves finish with the results
+// that were reported to the administrators, that lost replicas are replaced, and that logs are
+// compacted.
 func (lv *liveness) checkChangesEnd() {
 	if lv.Journal.Stopped || slices.ContainsFunc(lv.Topology.Nodes, func(n *cluster.Node) bool { return n.BeyondRaft }) {
 		return
@@ -59,15 +61,16 @@ func (lv *liveness) checkChangesEnd() {
 		if contradicted() == "" {
 			return ""
 		}
-		return cmp.Or(lv.unfinished(&status), contradicted()) // it may be old
+		return cmp.Or(lv.unfinished(&status), contradicted()) // the status may be outdated, so fetch it again first
 	})
 	lv.checkGrowth(&status)
 	lv.checkNearestReads()
 	lv.checkCompaction()
 }
 
-// replaceDisks starts the nodes that have refused their disks with empty ones, as an administrator
-// would. It does the same for a lost node if too few others are left to take its replicas.
+// replaceDisks restarts, with an empty disk, each node that has refused its damaged disk, as an
+// administrator would. It does the same for a permanently lost node if too few other nodes are left
+// to take over its replicas.
 func (lv *liveness) replaceDisks(table wire.Table) {
 	tooFew := len(table.Nodes) > 0 && len(lv.usable(table, false)) < int(table.Settings.Replicas)
 	for _, n := range lv.Topology.Present() {
@@ -79,10 +82,11 @@ func (lv *liveness) replaceDisks(table wire.Table) {
 	}
 }
 
-// leadersMoveIn: one seed in this many also waits for leaders to move, which takes 10 s.
+// One seed in leadersMoveIn also waits for the cluster to balance its leaders, which takes 10 s.
 const leadersMoveIn = 10
 
-// unfinished says what is not finished yet, or "". It stores the status of the cluster.
+// unfinished describes a change that the cluster has not finished yet, or returns "". It also
+// fetches the cluster's current status into *status.
 func (lv *liveness) unfinished(status *wire.ClusterStatus) (why string) {
 	if *status, why = lv.disagreement(lv.Topology.Alive()); why != "" {
 		return why
@@ -105,7 +109,8 @@ func (lv *liveness) unfinished(status *wire.ClusterStatus) (why string) {
 	return strings.Join(plan.Blocked, "; ")
 }
 
-// usable names the nodes that can have voters, or those that can have read replicas.
+// usable returns the names of the nodes that are neither draining nor lost. It returns the
+// non-voting nodes if nonVoting is set, and the voting nodes otherwise.
 func (lv *liveness) usable(table wire.Table, nonVoting bool) (names []string) {
 	for _, n := range table.Nodes {
 		if lv.Schedule.IsNonVoting(n.Name) == nonVoting && !n.Draining && !lv.Topology.Node(n.Name).Lost {
@@ -115,8 +120,9 @@ func (lv *liveness) usable(table wire.Table, nonVoting bool) (names []string) {
 	return names
 }
 
-// misplaced compares the members of all shards, and the directories on all disks, with the nodes of
-// the cluster.
+// misplaced checks that each shard has the right number of voters, each on a different usable node,
+// and that exactly the nodes with a replica of the shard have a directory for it. It returns a
+// description of the first problem, or "".
 func (lv *liveness) misplaced(table wire.Table) string {
 	usable := lv.usable(table, false)
 	for _, shard := range lv.Topology.ShardNumbers() {
@@ -139,7 +145,8 @@ func (lv *liveness) misplaced(table wire.Table) string {
 	return ""
 }
 
-// call gets the reply to an administrator's question. It returns an error text or "".
+// call sends an administrator's request and decodes the response into reply. It returns an error
+// text, or "" on success.
 func (lv *liveness) call(action string, reply any) string {
 	c := lv.query(lv.Topology.Alive(), action)
 	if len(c.Replies) == 0 {

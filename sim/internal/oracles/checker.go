@@ -13,10 +13,10 @@ type Checker struct {
 	Logs      *LogChecker
 	liveness  *liveness
 	disasters *disasters
-	Undecided string // why a check of the applications came to no verdict
+	Undecided string // why a check by the features' clients reached no verdict
 }
 
-// NewChecker attaches the oracles to the cluster of a nemesis, before its nodes start.
+// NewChecker attaches the oracles to the cluster of x. It must be called before the nodes start.
 func NewChecker(x *faults.Nemesis) *Checker {
 	c := x.Cluster
 	disks := &diskChecker{Cluster: c, images: map[cluster.Replica]*nodedisk.Image{}, records: map[*cluster.Node]*nodedisk.Node{}}

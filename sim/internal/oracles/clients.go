@@ -15,7 +15,8 @@ import (
 // of a client.
 const maxOperationTime = 12 * time.Second
 
-// EndHistoryClients waits for their last operations. Call it when the faults have ended.
+// EndHistoryClients waits for the last operations of the clients that record the history, and
+// checks that no operation took longer than maxOperationTime. Call it when the faults have ended.
 func (ch *Checker) EndHistoryClients(clients *cluster.Client) {
 	ch.AwaitClient(clients, maxOperationTime)
 	for i := range ch.History.Ops {
@@ -23,15 +24,17 @@ func (ch *Checker) EndHistoryClients(clients *cluster.Client) {
 			ch.Journal.Fail("operations end", fmt.Sprintf("it took %s: %s", time.Duration(o.Return-o.Call), o))
 		}
 	}
-	clients.VM.HashMemory(ch.Journal.MemoryHash) // if it has ended, it was hashed then
+	clients.VM.HashMemory(ch.Journal.MemoryHash) // the memory of a VM that has exited was already hashed at its exit
 	clients.VM.Kill()
 }
 
-// CatchUpTime is for the cluster to recover, and for clients to leave connections that are silent.
+// CatchUpTime is the time allowed for the cluster to recover and for clients to give up connections
+// that no longer respond.
 const CatchUpTime = convergenceTime + 15*time.Second
 
-// EndApplications waits for the applications. They get CatchUpTime for each of these: missing
-// successes, their last writes, and the last events of their watches.
+// EndApplications waits for a, the VM that runs the clients of the features, and reads its report.
+// The clients get CatchUpTime for each of three phases: achieving the successes that the faults
+// prevented, finishing their last writes, and receiving the last events of their watches.
 func (ch *Checker) EndApplications(a *cluster.Client) {
 	if a == nil {
 		return
@@ -41,15 +44,15 @@ func (ch *Checker) EndApplications(a *cluster.Client) {
 	a.VM.Kill()
 }
 
-// A run needs MinWrites acknowledged writes in its history, and MinWritesWithFaults of them before
-// the faults end.
+// A run is vacuous unless its history has at least MinWrites acknowledged writes, of which at least
+// MinWritesWithFaults were acknowledged before the faults ended.
 const (
 	MinWrites           = 50
 	MinWritesWithFaults = 5
 )
 
-// takeApplicationsReport counts the successes of the applications. A client that has not ended in
-// good order has no report; that is a failure already.
+// takeApplicationsReport counts the successes that the features' clients report. A client VM that
+// did not exit cleanly has no report, but that has already been recorded as a failure.
 func (ch *Checker) takeApplicationsReport(replies []json.RawMessage) {
 	for _, reply := range replies {
 		var report workload.ApplicationsReport

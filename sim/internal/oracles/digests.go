@@ -14,13 +14,13 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// digestsEvery is how often the nodes report the hashes of their states during a long run. A state
-// can be wrong for a while until a snapshot repairs it, and clients may not notice it. Each report
-// needs a new client VM, which takes time.
+// digestsEvery is how often the nodes are asked for the hashes of their states during a long run.
+// Asking only at the end is not enough, because a snapshot can repair a wrong state before any
+// client notices it. Asking more often is expensive, because each request needs a new client VM.
 const digestsEvery = 10 * time.Second
 
-// watchDigests asks the nodes for their applied index and the hash of their state until the faults
-// end. In a short run it asks after each third.
+// watchDigests periodically asks the nodes for their applied indexes and the hashes of their
+// states, until the faults end. In a short run it asks after each third of the run.
 func (lc *LogChecker) watchDigests() {
 	lc.Timeline.Repeat(func() time.Duration { return min(digestsEvery, time.Duration(lc.Schedule.Duration)/3) }, func() {
 		if lc.Events.Over {
@@ -32,8 +32,9 @@ func (lc *LogChecker) watchDigests() {
 	})
 }
 
-// readDigests saves what the nodes have reported. A node may forward the report of another one
-// late, but the hash for an index must never differ.
+// readDigests records the digests in the cluster status that client c has received, and returns
+// that status. A digest may be old, because nodes forward each other's reports, but the digest for
+// a given index must never differ.
 func (lc *LogChecker) readDigests(c *cluster.Client) (wire.ClusterStatus, error) {
 	var status wire.ClusterStatus
 	if len(c.Replies) == 0 {
@@ -72,7 +73,7 @@ func (lc *LogChecker) checkDigests(log CommittedLog) {
 	}
 }
 
-// seenSnapshot was sent completely, or was on a disk after a crash.
+// seenSnapshot is a snapshot that was sent completely, or that was found on a disk after a crash.
 type seenSnapshot struct {
 	source string
 	shard  wire.Shard

@@ -22,23 +22,25 @@ type disasters struct {
 	list []*disaster
 }
 
-// disaster is what would be left if all nodes lost their power at one moment, and some of them
-// their disks. The cluster goes on, so that its logs show later which entries were committed.
+// disaster is a copy of what would be left if all nodes lost power at one moment and some of them
+// also lost their disks. The simulated cluster itself keeps running, so its logs later show which
+// entries were committed.
 type disaster struct {
 	at        time.Duration
 	survivors []string
 	isAll     bool                  // no disk was lost or damaged
 	disk      *disk.Disk            // with a directory for each survivor
 	committed map[wire.Shard]uint64 // commit index at that moment, by shard
-	backup    *recovered            // nil if none was made
+	backup    *recovered            // the output of 'kvorum recover'; nil if there is none
 }
 
-// disastersInRun: each needs a start of the program.
+// disastersInRun is the number of disasters in each run. It is small because each disaster needs
+// its own run of 'kvorum recover'.
 const disastersInRun = 2
 
 // planDisasters copies the disks of some nodes at random moments during the faults.
 func (ds *disasters) planDisasters() {
-	if ds.Schedule.Nodes == 1 { // its log is not known
+	if ds.Schedule.Nodes == 1 { // a single node sends no entries, so its log is not known
 		return
 	}
 	draw := ds.Schedule.Random("disasters", 0)
@@ -111,7 +113,8 @@ func (ds *disasters) reportRecovery(d *disaster, err error) {
 	}
 }
 
-// runRecover returns an empty backup if the survivors had no data.
+// runRecover runs 'kvorum recover' on the disks of the survivors and returns the backup that it
+// wrote. The backup is empty if the survivors had no data.
 func (ds *disasters) runRecover(d *disaster) (*recovered, error) {
 	var output [3]bytes.Buffer // by file descriptor
 	before, after := sha256.New(), sha256.New()

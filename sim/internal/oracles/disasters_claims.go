@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// stateAt returns the state of a shard after a committed entry, and the term of that entry; 0 if
-// none was committed at the index.
+// stateAt returns the state of a shard after the committed entry at index, and the term of that
+// entry. The term is 0 if no entry was committed at that index.
 func (logs CommittedLogs) stateAt(shard wire.Shard, index uint64) (m *model.Shard, term uint64) {
 	log, exists := logs.of(shard)
 	if !exists {
@@ -85,7 +85,8 @@ func (r *recovered) check(d *disaster, logs CommittedLogs, reach func(probe stri
 	return nil
 }
 
-// checkSlots checks that each place is reported as missing or stale, or has all committed entries.
+// checkSlots checks that the backup has all committed entries of each bucket, unless it reports the
+// bucket's slot as missing or its shard as stale.
 func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
 	var taken []*model.Places
 	for _, s := range r.Shards {
@@ -105,7 +106,7 @@ func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
 				}
 				continue
 			}
-			s := r.Shards[at] // a shard with a higher number has got the place later
+			s := r.Shards[at] // if s has a higher number than owner, it got the bucket in a later split
 			isBehind := s.Shard < owner || s.Shard == owner && (s.Index < index || s.Term < term)
 			if isBehind && (d.isAll || !slices.Contains(r.Loss.StaleShards, s.Shard)) {
 				return fmt.Errorf("slot %d was committed up to entry %d of shard %d, and is taken from entry %d of shard %d", slot, index, owner, s.Index, s.Shard)
@@ -116,12 +117,14 @@ func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
 }
 
 func takenPlaces(s archive.Shard) *model.Places {
-	places, _ := store.ParsePlaceSet(s.Slots) // without them, checkSlots fails
+	places, _ := store.ParsePlaceSet(s.Slots) // after a parse error the set is empty, and checkSlots reports that
 	return model.PlacesIn(places)
 }
 
-// finishOpenTransactions executes the decisions in the states. A locked key whose decision would be
-// in an unknown state is added to uncertain.
+// finishOpenTransactions applies the recorded decisions of transactions to the keys that are still
+// locked in states. A nil element of states is a shard whose state is unknown. If there is such a
+// shard, it may hold a missing decision, so each locked key without a decision is added to
+// uncertain.
 func finishOpenTransactions(states []*model.Shard, uncertain map[string]bool, reach func(probe string)) {
 	known := slices.DeleteFunc(slices.Clone(states), func(m *model.Shard) bool { return m == nil })
 	decisions := map[store.TransactionID]store.Decision{}

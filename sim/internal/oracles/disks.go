@@ -36,8 +36,8 @@ func (m *diskChecker) addDiskSnapshots(r cluster.Replica, image *nodedisk.Image)
 	}
 }
 
-// Started is called when a node starts. If its disk is damaged, its earlier promises no longer
-// count.
+// Started is called when a node starts. If the node's disk is damaged, the oracles forget what the
+// node had promised before, such as its votes and acknowledged entries.
 func (m *diskChecker) Started(n *cluster.Node) {
 	if n.IsDamaged() {
 		delete(m.records, n)
@@ -61,7 +61,8 @@ func (m *diskChecker) Wiped(n *cluster.Node) {
 	}
 }
 
-// forget removes the promises of a replica whose disk is damaged.
+// forget makes the oracles forget the votes and acknowledgements of a replica whose disk is
+// damaged.
 func (m *diskChecker) forget(r cluster.Replica) {
 	m.Tap.Forget(wire.Shard(r.Shard), r.Node.Name)
 	delete(m.images, r)
@@ -105,7 +106,7 @@ func (m *diskChecker) checkDisk(r cluster.Replica) {
 		m.Journal.Fail("disk-readable", fmt.Sprintf("%s after a crash: %v", r, corrupt))
 		return
 	}
-	if now.Identity == nil && !now.HasLog { // there is no such replica: checkRecord checks that
+	if now.Identity == nil && !now.HasLog { // the replica does not exist; checkRecord checks whether it should
 		delete(m.images, r)
 		return
 	}
@@ -118,8 +119,9 @@ func (m *diskChecker) checkDisk(r cluster.Replica) {
 	if old := m.images[r]; old != nil && (old.Identity == nil || old.Identity.Node == id) {
 		before = *old
 	}
-	// The log of a shard that was split off begins at entry 2. What comes before, the replica takes
-	// from that of the parent until it has a snapshot.
+	// The log of a shard that was created by a split begins at entry 2. Until the replica has a
+	// snapshot, it takes its earlier state from the parent shard's replica, so the missing entry is
+	// not a hole.
 	continuesParent := r.Shard >= m.Schedule.Shards && now.First == 2
 	for _, p := range nodedisk.Check(before, now) {
 		if p.Oracle == "disk-hole" && continuesParent {

@@ -15,14 +15,15 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// The numbers of docs/grow.md. They are written again here, so that a change of the program shows.
+// These limits are from docs/grow.md. They are repeated here rather than imported, so that the
+// oracle notices if the server's values change.
 const (
 	shardsPerNode = 3
 	roomUpTo      = 0.7
 	almostFull    = 0.8
 )
 
-// spread is where the data of a cluster is, by its status.
+// spread describes how the data is distributed over the nodes, according to the cluster's status.
 type spread struct {
 	*cluster.Cluster
 	usable []string
@@ -41,7 +42,8 @@ func (lv *liveness) spreadOf(status wire.ClusterStatus) spread {
 	return s
 }
 
-// fullness is the share of its quota that a node uses with some more bytes.
+// fullness returns the fraction of its memory quota that node n would use if it stored more
+// additional bytes.
 func (s spread) fullness(n *cluster.Node, more float64) float64 {
 	for _, shard := range s.Topology.ShardsOf(n) {
 		more += s.bytes[shard]
@@ -49,7 +51,8 @@ func (s spread) fullness(n *cluster.Node, more float64) float64 {
 	return more / float64(s.Schedule.Quota(n.Name))
 }
 
-// withRoomFor lists the nodes without a shard that could take so many bytes of it.
+// withRoomFor lists the usable nodes that have no replica of the shard and have room for the given
+// number of bytes.
 func (s spread) withRoomFor(shard int, bytes float64) (list []*cluster.Node) {
 	for _, n := range s.Topology.NodesOf(s.usable) {
 		if !s.Topology.HasReplica(n, shard) && s.fullness(n, bytes) < roomUpTo {
@@ -59,7 +62,8 @@ func (s spread) withRoomFor(shard int, bytes float64) (list []*cluster.Node) {
 	return list
 }
 
-// againstCapacity names a replica that should be on another node of its zone, or returns "".
+// againstCapacity describes a replica that should move to another node of its zone, because its
+// node is too full or has too many replicas for its quota. It returns "" if there is none.
 func (s spread) againstCapacity() string {
 	density := func(n *cluster.Node, more int) float64 {
 		return float64(len(s.Topology.ShardsOf(n))+more) / float64(s.Schedule.Quota(n.Name))
@@ -101,8 +105,8 @@ func splitBytes(c *cluster.Cluster) float64 {
 	return 1024 * kibibytes
 }
 
-// checkGrowth is the oracle "capacity", and that part of "automatic split" which needs time. It
-// asks the cluster again only if the status shows a problem.
+// checkGrowth implements the oracle "capacity", and the part of the oracle "automatic split" that
+// waits for overdue splits. It fetches a new status only if the current status shows a problem.
 func (lv *liveness) checkGrowth(status *wire.ClusterStatus) {
 	check := func(oracle string, problem func() string) {
 		lv.eventually(oracle, finishTime, func() string {
@@ -123,7 +127,7 @@ func (lv *liveness) checkGrowth(status *wire.ClusterStatus) {
 	check("capacity", func() string { return lv.spreadOf(*status).againstCapacity() })
 }
 
-// automaticSplit is one that shard 0 has accepted.
+// automaticSplit is an automatic split whose plan shard 0 has accepted.
 type automaticSplit struct {
 	parent, newShard wire.Shard
 	at               timeline.Time // when it was proposed
@@ -152,7 +156,8 @@ type splitWatch struct {
 	longDown []downVoter
 }
 
-// downVoter is a moment at which a voter had been down for noticedWithin.
+// downVoter records a moment at which a node with a voter had been down for longer than
+// noticedWithin.
 type downVoter struct {
 	name string
 	at   timeline.Time
@@ -160,7 +165,8 @@ type downVoter struct {
 
 const (
 	splitWatchPeriod = 250 * time.Millisecond
-	// noticedWithin is longer than a pass of the leader of shard 0, and than its proposal.
+	// noticedWithin is the time in which the leader of shard 0 must notice that a node is down. It
+	// is longer than one round of that leader's checks plus the proposal that follows.
 	noticedWithin = 6 * time.Second
 )
 
@@ -201,8 +207,9 @@ func (w *splitWatch) beyondLimits(s automaticSplit) string {
 	return ""
 }
 
-// isPrompt reports whether no fault can delay a command, so that it is proposed just after the
-// cluster was as the leader of shard 0 saw it.
+// isPrompt reports whether the schedule has no fault that can delay a command. Only then is a split
+// proposed immediately after the leader of shard 0 has observed the state on which it based its
+// decision.
 func (w *splitWatch) isPrompt() bool {
 	for _, f := range w.Schedule.Faults {
 		if !slices.Contains([]string{"kill", "power", "new-node", faults.Fill, faults.AutoSplitOff}, f.ID) || f.On != nil {
@@ -221,7 +228,9 @@ func (w *splitWatch) whileUnhealthy(s automaticSplit) string {
 	return ""
 }
 
-// tooSmall judges only runs without applications, whose data may shrink at any time.
+// tooSmall returns an error text if a shard was split by size although it was below --split-bytes.
+// It skips runs in which features have their own clients, because their data may shrink at any
+// time.
 func (w *splitWatch) tooSmall(s automaticSplit, logs CommittedLogs) string {
 	log, exists := logs.of(s.parent)
 	if !exists || w.Schedule.Flag("split-load") != "" || len(w.Schedule.Workload.ApplicationFeatures()) > 0 || !w.isPrompt() {
@@ -233,7 +242,7 @@ func (w *splitWatch) tooSmall(s automaticSplit, logs CommittedLogs) string {
 			index = e.Index
 		}
 	}
-	bytes := w.Schedule.Workload.Keys * (w.Schedule.Workload.ValueBytes + 2*store.RowOverhead) // may just have been deleted
+	bytes := w.Schedule.Workload.Keys * (w.Schedule.Workload.ValueBytes + 2*store.RowOverhead) // allow for the workload's keys, which may just have been deleted
 	for key, row := range log.StateAt(index).Rows {
 		bytes += len(key) + len(row.Value) + store.RowOverhead
 	}

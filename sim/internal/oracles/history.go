@@ -40,7 +40,7 @@ func (ch *Checker) CheckHistory(ctx context.Context, all []lin.Commit) (report l
 			opt.Commits = []lin.Commit{}
 		}
 		_, broken := workload.CheckWeakReads(all, withoutClockStops(ch.History.Ops, ch.History.ClockStops))
-		// only the first failures are kept
+		// Sort by time, because the journal keeps only the first failures of each oracle.
 		slices.SortStableFunc(broken, func(a, b workload.Violation) int { return cmp.Compare(a.At, b.At) })
 		for _, b := range broken {
 			ch.Journal.FailSince(timeline.Time(b.At), b.Promise, b.Detail)

@@ -10,9 +10,10 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// watchSlowLeaders begins the check "slow leader". It judges only the first fault of a run, with
-// the default timeouts: other faults may keep the followers from taking over, or make them pause
-// (replica/controller/SLOWLINKS.md).
+// watchSlowLeaders starts the oracle "slow leader". The oracle applies only to the first fault of a
+// run, and only with the default heartbeat timeout. Other faults could keep the followers from
+// taking over, or make them pause their check for a slow leader (see
+// replica/controller/SLOWLINKS.md).
 func (ch *Checker) watchSlowLeaders() {
 	const period, replaceWithin = 250 * time.Millisecond, 5 * time.Second
 	if slices.ContainsFunc(ch.Schedule.Flags, func(f string) bool {
@@ -32,8 +33,8 @@ func (ch *Checker) watchSlowLeaders() {
 	})
 }
 
-// isOnlySlowVoter reports whether the links of a replica have a long delay, while at least two
-// other voters are up and close to each other.
+// isOnlySlowVoter reports whether the links from replica r to the other voters have a long delay,
+// while there are at least two other voters, all of them up and with fast links to each other.
 func (ch *Checker) isOnlySlowVoter(r cluster.Replica) bool {
 	const short, long = 20 * time.Millisecond, 300 * time.Millisecond
 	others := slices.DeleteFunc(ch.Topology.Voters(r.Shard), func(n *cluster.Node) bool { return n == r.Node })

@@ -20,9 +20,9 @@ type liveness struct {
 	nemesis        *faults.Nemesis
 	logs           *LogChecker
 	administration *administration
-	// seenCommits are the commit indexes, by shard, that the present check saw when it last asked.
-	// Replicas must reach these, not the newest: while many shards write entries for expiry, some
-	// follower always lacks the newest one.
+	// seenCommits holds the commit index of each shard that the current check saw at its previous
+	// poll. Replicas must reach these indexes rather than the newest ones, because while shards
+	// keep writing entries for expiry, some follower always lacks the newest entry.
 	seenCommits map[wire.Shard]uint64
 }
 
@@ -47,7 +47,8 @@ func (lv *liveness) check() {
 	lv.checkChangesEnd()
 }
 
-// checkTransactionsEnd checks that nodes end the transactions of others that have failed.
+// checkTransactionsEnd checks that every transaction eventually ends, even if the node that
+// coordinated it has failed.
 func (lv *liveness) checkTransactionsEnd() {
 	lv.eventually("transactions end", convergenceTime, lv.openTransactions)
 }
@@ -76,9 +77,10 @@ func (lv *liveness) addMissingWrites(alive []*cluster.Node) {
 	c.VM.Kill()
 }
 
-// finalReads reads every key at every running node. A node that cannot answer forwards the read to
-// another one. Nodes whose reads were answered by other nodes than expected are asked again. first
-// is the number of the first client.
+// finalReads reads every key at each of the nodes in asked. A node that cannot answer a read
+// forwards it to another node. If a read was answered by a node that expected does not allow,
+// finalReads asks again, until convergenceTime has passed. first is the number to give the first
+// client.
 func (lv *liveness) finalReads(oracle string, first int, asked []*cluster.Node, expected answerers) {
 	for end := lv.Timeline.Now().Add(convergenceTime); len(asked) > 0 && !lv.Journal.Stopped; first += len(asked) {
 		if lv.Timeline.Now() >= end {
@@ -93,7 +95,8 @@ func (lv *liveness) finalReads(oracle string, first int, asked []*cluster.Node, 
 	}
 }
 
-// answerers returns the nodes that may answer a read of a shard at n; none if all may.
+// answerers returns the nodes that may answer a read of a shard that was sent to node n. An empty
+// result means that any node may answer.
 type answerers func(n *cluster.Node, shard int) []*cluster.Node
 
 func (lv *liveness) itselfIfVoter(n *cluster.Node, shard int) []*cluster.Node {
@@ -103,8 +106,8 @@ func (lv *liveness) itselfIfVoter(n *cluster.Node, shard int) []*cluster.Node {
 	return nil
 }
 
-// answeredElsewhere returns the nodes with a read that an unexpected node has answered. Client
-// first+i asked node i.
+// answeredElsewhere returns the nodes in asked that had a read answered by an unexpected node. The
+// client with the number first+i sent its reads to asked[i].
 func (lv *liveness) answeredElsewhere(asked []*cluster.Node, reads []lin.Operation, first int, expected answerers) (list []*cluster.Node) {
 	for i, n := range asked {
 		if slices.ContainsFunc(reads, func(o lin.Operation) bool {
@@ -134,7 +137,7 @@ func (lv *liveness) runFinalAction(oracle, failure string, alive []*cluster.Node
 // disagreement asks all nodes for their states. It returns "" if the running nodes agree and each
 // shard has a leader, otherwise an error text.
 func (lv *liveness) disagreement(alive []*cluster.Node) (wire.ClusterStatus, string) {
-	asked := lv.Timeline.Now() // leaders go on writing entries while keys have a time to live
+	asked := lv.Timeline.Now() // ignore later commits, because leaders keep writing entries while keys have a time to live
 	c := lv.query(alive, "status")
 	status, err := lv.logs.readDigests(c)
 	if err != nil {
@@ -164,9 +167,10 @@ func (lv *liveness) disagreement(alive []*cluster.Node) (wire.ClusterStatus, str
 	return status, ""
 }
 
-// disagreementOf compares the states that the replicas of a shard report, also with the commit
-// index that is known from their messages. Otherwise a leader that does not commit would agree with
-// its followers.
+// disagreementOf checks that the living replicas of a shard report the same digest for the same
+// index, and that each has applied the log up to commit. It returns an error text or "". The
+// comparison with commit is needed because replicas that are all stuck at the same old index would
+// agree with each other.
 func disagreementOf(s wire.ShardStatus, living map[string]bool, commit uint64) string {
 	if s.Leader == "" {
 		return fmt.Sprintf("shard %d has no leader", s.Shard)
@@ -191,8 +195,10 @@ func disagreementOf(s wire.ShardStatus, living map[string]bool, commit uint64) s
 // expiresSoon is the longest time to live that the check "expiry is due" waits for, in ms.
 const expiresSoon = 1500
 
-// checkExpiry must come before the final writes, because each log entry removes expired keys.
-// Few workloads leave a key that is about to expire, so every second seed then writes one.
+// checkExpiry implements the oracle "expiry is due". It must run before the final writes, because
+// any log entry removes expired keys and would hide a leader that fails to do so on its own. Few
+// workloads leave a key that is about to expire, so every second seed writes such a key and checks
+// again.
 func (lv *liveness) checkExpiry() {
 	if lv.awaitExpiry(); lv.Schedule.Seed%2 == 0 {
 		lv.eventually("final writes", convergenceTime, func() string { return lv.call("put-expiring", new(any)) })
@@ -219,7 +225,8 @@ func (lv *liveness) awaitExpiry() {
 	})
 }
 
-// checkCompaction checks the disks in runs whose replicas look for due snapshots every second.
+// checkCompaction implements the oracle "log compaction" by inspecting the disks. It applies only
+// to runs whose replicas check at least once a second whether a snapshot is due.
 func (lv *liveness) checkCompaction() {
 	interval, err1 := time.ParseDuration(lv.Schedule.Flag("snapshot-interval"))
 	threshold, err2 := strconv.ParseUint(lv.Schedule.Flag("snapshot-threshold"), 10, 64)
@@ -235,7 +242,8 @@ func (lv *liveness) checkCompaction() {
 			}
 			// After a crash or a disk error, old entries stay until the next snapshot.
 			undisturbed := r.Node.StartCount == 1 && r.Node.DisturbedUntil == 0 && r.Node.Disk.Refused == 0
-			// Entries are counted, because a log has a hole where it has received a snapshot.
+			// Count entries instead of subtracting indexes, because a log has a gap where the
+			// replica has received a snapshot.
 			at, tooMany := image.SnapshotIndex(), trailing+1
 			if image.Last > at+threshold || undisturbed && tooMany < uint64(len(image.Entries)) && image.Entries[tooMany].Index <= at {
 				return fmt.Sprintf("%s has the entries %d to %d, and a snapshot of entry %d", r, image.First, image.Last, at)

@@ -17,7 +17,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// LogChecker compares what the nodes have shown with the committed logs.
+// LogChecker compares the nodes' replies, digests and snapshots with the committed logs.
 type LogChecker struct {
 	*cluster.Cluster
 	disks           *diskChecker
@@ -30,10 +30,10 @@ type LogChecker struct {
 // CommittedLog is the log of one shard, as the reference model has executed it.
 type CommittedLog struct {
 	*commitlog.Replay
-	Sent []tap.Entry // ascending by index, with Raft's own
+	Sent []tap.Entry // the committed entries in index order, including Raft's internal entries
 }
 
-// Entry returns the zero Entry if none was committed at the index.
+// Entry returns the committed entry at index, or the zero Entry if there is none.
 func (l CommittedLog) Entry(index uint64) tap.Entry {
 	i, found := slices.BinarySearchFunc(l.Sent, index, func(e tap.Entry, index uint64) int { return cmp.Compare(e.Index, index) })
 	if !found {
@@ -99,8 +99,8 @@ func (lc *LogChecker) replayNewEntries(log CommittedLog) {
 	}
 }
 
-// Check compares the logs with each other and with what the nodes have shown. It returns the
-// writes for the check of the history.
+// Check compares the logs with each other and with the nodes' replies, digests and snapshots. It
+// returns the committed writes, which CheckHistory needs.
 func (lc *LogChecker) Check(logs CommittedLogs) (all []lin.Commit) {
 	if lc.Schedule.Nodes == 1 { // a single replica sends no entries, so its log is not known
 		return nil
@@ -146,14 +146,15 @@ func tooMuchTime(counted uint64, passed time.Duration) string {
 	return fmt.Sprintf("the state machine has counted %d ms, and %s have passed", counted, passed)
 }
 
-// maxCounted is the time in ms that the fastest possible clock counts. Its speed can be wrong by
-// its own drift and by that of a fault.
+// maxCounted returns the milliseconds that the fastest possible clock counts while the time passed
+// elapses. MaxDrift is applied twice: for the clock's own drift, and for the drift added by a
+// fault.
 func maxCounted(passed time.Duration) uint64 {
 	return uint64(time.Duration(float64(passed) * (1 + cluster.MaxDrift) * (1 + cluster.MaxDrift)).Milliseconds())
 }
 
-// coarseClock is the largest error in ms of a time that is measured with a coarse clock (16 with
-// the fault clock-coarse), rounded up.
+// coarseClock is an upper bound, in ms, on the error of a time measured with a coarse clock. The
+// fault clock-coarse causes errors of up to 16 ms.
 const coarseClock = 20
 
 // inheritedTime is how much of the time before its election a leader may count, in ms.
@@ -169,7 +170,7 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 			continue
 		}
 		decoded, err := store.DecodeEntry(e.Data)
-		if err != nil || decoded.Stopwatch.Term != e.Term { // the state machine counts nothing
+		if err != nil || decoded.Stopwatch.Term != e.Term { // the state machine ignores the stopwatch of such an entry
 			continue
 		}
 		if passed := e.Sent.Sub(e.Election); decoded.Stopwatch.Elapsed > maxCounted(passed)+inheritedTime+coarseClock {
@@ -179,7 +180,8 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 	return 0, ""
 }
 
-// checkOwnership compares the replies to clients with the owners of the keys in the model.
+// checkOwnership checks that each reply to a client came from the shard that, according to the
+// model, owned the key.
 func (lc *LogChecker) checkOwnership(logs CommittedLogs) {
 	for i := range lc.History.Ops {
 		if op := &lc.History.Ops[i]; !logs.mayAnswer(op) {
@@ -188,8 +190,9 @@ func (lc *LogChecker) checkOwnership(logs CommittedLogs) {
 	}
 }
 
-// mayAnswer reports whether the shard that answered an operation owned its key then. A write may
-// have the index of the split, as it can come before the split in the same entry.
+// mayAnswer reports whether the shard that answered op owned the key at the log index of the
+// answer. A write may have the same index as the split that moved its key, because it can precede
+// the split within one log entry.
 func (logs CommittedLogs) mayAnswer(op *lin.Operation) bool {
 	if op.Receipt == nil || op.Key == "" || op.Output.Result == "" {
 		return true

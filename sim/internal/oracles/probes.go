@@ -36,7 +36,7 @@ func (lc *LogChecker) reachedBySplits(log CommittedLog) {
 	}
 }
 
-// reachedByCommits counts the situations that the committed log of a shard shows.
+// reachedByCommits counts the probes that the committed log of a shard shows.
 func (lc *LogChecker) reachedByCommits(commits []lin.Commit, log CommittedLog) {
 	// term in which a write was executed, by key and idempotency key
 	first := map[string]uint64{}
@@ -58,7 +58,8 @@ func (lc *LogChecker) reachedByCommits(commits []lin.Commit, log CommittedLog) {
 	}
 }
 
-// reachedByOutcomes counts whether writes with an unknown outcome were executed.
+// reachedByOutcomes counts how many writes with an unknown outcome were executed, and how many were
+// not.
 func (ch *Checker) reachedByOutcomes(commits []lin.Commit) {
 	executed := map[string]bool{} // by value and idempotency key, which clients use only once
 	for i := range commits {

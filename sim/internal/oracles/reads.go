@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// processShard is a process of a node, and a shard that it reported about.
+// processShard identifies one process of a node, and a shard for which that process answered reads.
 type processShard struct {
 	node       string
 	startCount int // number of starts up to this process
@@ -65,10 +65,11 @@ func firstDecrease(list []*lin.Operation) (broken []workload.Violation) {
 // It works even if the key of the read has not changed. This matters because clients rarely write
 // the same key in the few milliseconds in which an old leader still answers.
 //
-// A reply names the applied index of the replica. committed returns the highest commit index that
-// any leader had reported at a given time. A linearizable read must see at least the index that was
+// A reply contains the replica's applied index. committed returns the highest commit index that any
+// leader had reported by a given time. A linearizable read must see at least the index that was
 // reported before the read began, because a majority had those entries, and a majority confirms
-// each linearizable read. A bounded read must see at least what was reported before its limit.
+// each linearizable read. A bounded read must see at least the index that was reported earlier than
+// its staleness limit before the read began.
 func checkReadIndex(operations []lin.Operation, committed func(shard wire.Shard, at timeline.Time) uint64) (broken []workload.Violation) {
 	for i := range operations {
 		o := &operations[i]

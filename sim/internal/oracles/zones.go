@@ -18,7 +18,7 @@ func (lv *liveness) misplacedInZones(status wire.ClusterStatus) (why string) {
 	return why
 }
 
-// zonesOf lists the zones of nodes in order, each as often as it has nodes.
+// zonesOf returns the sorted zones of the nodes. A zone appears once for each of its nodes.
 func (lv *liveness) zonesOf(nodes []string) (zones []string) {
 	for _, name := range nodes {
 		zones = append(zones, lv.Schedule.ZoneOf(name))
@@ -35,7 +35,9 @@ func namesOf(nodes []*cluster.Node) (names []string) {
 	return names
 }
 
-// misplacedVoters finds a zone with two voters more than another one that has a node left.
+// misplacedVoters checks that the voters of a shard are spread evenly over the zones. It returns an
+// error text if one zone has at least two more voters than another zone that still has a usable
+// node without a voter of the shard.
 func (lv *liveness) misplacedVoters(table wire.Table, shard wire.ShardStatus) string {
 	voters, in := namesOf(lv.Topology.Voters(int(shard.Shard))), map[string]int{}
 	most := 0
@@ -64,7 +66,9 @@ func (lv *liveness) misplacedReadReplicas(table wire.Table, shard wire.ShardStat
 	return ""
 }
 
-// misplacedLeader does not count nodes that replicas avoid because their links were slow.
+// misplacedLeader returns an error text if the shard's leader is outside the configured leader
+// zone. It reports nothing while any replica reports slow links, because leaders then avoid the
+// affected nodes.
 func (lv *liveness) misplacedLeader(status wire.ClusterStatus, shard wire.ShardStatus) string {
 	zone := status.Table.Settings.LeaderZone
 	if zone == "" || lv.Schedule.ZoneOf(shard.Leader) == zone || !slices.Contains(lv.zonesOf(lv.usable(status.Table, false)), zone) {
@@ -95,7 +99,8 @@ func (lv *liveness) nearest(n *cluster.Node, shard int) []*cluster.Node {
 	return slices.DeleteFunc(all, func(other *cluster.Node) bool { return zone == "" || lv.Schedule.ZoneOf(other.Name) != zone })
 }
 
-// contradictedSettings compares the settings with those of the start, and with the actions.
+// contradictedSettings checks that each current setting has a value that its initial value and the
+// administrators' actions can explain. It returns an error text or "".
 func (ad *administration) contradictedSettings(now wire.Settings) string {
 	for _, setting := range []struct{ action, first, now string }{
 		{"replicas", fmt.Sprint(ad.Schedule.Replicas()), fmt.Sprint(now.Replicas)},
@@ -109,7 +114,9 @@ func (ad *administration) contradictedSettings(now wire.Settings) string {
 	return ""
 }
 
-// possibleValues lists the values of those actions of one kind that may have taken effect last.
+// possibleValues lists the values that a setting may have now. kind names the action that changes
+// the setting, and first is its initial value. An action with an unknown outcome can take effect at
+// any later time.
 func (ad *administration) possibleValues(kind, first string) (values []string) {
 	own := []*action{{words: []string{kind, first}, outcome: wire.Applied, began: -1, ended: -1}}
 	for _, a := range ad.actions {

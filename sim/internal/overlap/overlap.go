@@ -17,26 +17,26 @@ import (
 // Feature is something that lasts for some time on one shard.
 type Feature string
 
-// The features, each with the time for which it lasts. That of a log entry is from its first
-// message until it is committed.
+// These are the features. Each comment says during which time the feature is in progress. A log
+// entry is in progress from when it is first sent until it is committed.
 const (
 	Write        Feature = "write"         // an entry with a write of a client
 	Read         Feature = "read"          // a get, from its call until its reply
-	Retry        Feature = "retry"         // from a write until the log has its repetition
+	Retry        Feature = "retry"         // from a write until its repetition is committed
 	Lock         Feature = "lock"          // a transaction holds a key
 	Expiry       Feature = "expiry"        // an entry that removes expired keys
-	PrefixDelete Feature = "prefix delete" // its entry
-	Restore      Feature = "restore"       // its entries
-	Token        Feature = "token change"  // its entry
-	Watch        Feature = "watch"         // from the request until the last byte of a good reply
-	Listing      Feature = "listing"       // the same
-	Backup       Feature = "backup"        // the same
-	Split        Feature = "split"         // from its entry until the new shard commits one; on both
+	PrefixDelete Feature = "prefix delete" // an entry that deletes a prefix
+	Restore      Feature = "restore"       // an entry of a restore
+	Token        Feature = "token change"  // an entry that creates or revokes a token
+	Watch        Feature = "watch"         // from the request until the last byte of a successful reply
+	Listing      Feature = "listing"       // as for Watch
+	Backup       Feature = "backup"        // as for Watch
+	Split        Feature = "split"         // on both shards, from the split entry until the new shard's first commit
 	Move         Feature = "move"          // an entry changes the members, or there is a learner
 	Snapshot     Feature = "snapshot"      // from sending it to a replica until the reply
 	Election     Feature = "election"      // from asking for votes until the winner commits an entry
-	NodeDown     Feature = "node down"     // a node with a replica of the shard
-	Pause        Feature = "pause"         // the same
+	NodeDown     Feature = "node down"     // a node with a replica of the shard is down
+	Pause        Feature = "pause"         // such a node is paused
 	Partition    Feature = "partition"     // a link between two such nodes is cut
 	DiskFault    Feature = "disk fault"    // on such a node
 	ClockFault   Feature = "clock fault"   // on such a node
@@ -56,7 +56,8 @@ type Period struct {
 	From, To timeline.Time
 }
 
-// Table has the number of meetings by pair, such as "lock + split". Pairs without one are missing.
+// Table holds how often each pair of features met, under keys such as "lock + split". Pairs that
+// never met have no key.
 type Table map[string]int
 
 func pair(a, b Feature) string { return string(min(a, b) + " + " + max(a, b)) }
@@ -65,7 +66,7 @@ func pair(a, b Feature) string { return string(min(a, b) + " + " + max(a, b)) }
 // that overlap count as one.
 func Count(periods []Period) Table {
 	table := Table{}
-	ends := map[wire.Shard]map[Feature]timeline.Time{} // by shard, of the features in progress
+	ends := map[wire.Shard]map[Feature]timeline.Time{} // by shard: the end time of each feature in progress
 	for _, p := range slices.SortedFunc(slices.Values(periods), func(a, b Period) int { return cmp.Compare(a.From, b.From) }) {
 		if p.To < p.From {
 			continue
@@ -105,7 +106,8 @@ func (t Table) Missing() []string {
 	return missing
 }
 
-// Print writes the table as a matrix of at most 100 columns, and then names its zeros.
+// Print writes the table as a matrix that fits into 100 columns, and then lists the pairs that
+// never met.
 func (t Table) Print(w io.Writer) {
 	fmt.Fprintln(w, "\nhow often two features met, at the same time on the same shard (k: thousands, M: millions)")
 	for i, a := range features() {
@@ -134,7 +136,8 @@ func short(n int) string {
 	return fmt.Sprintf("%dM", n/1_000_000)
 }
 
-// printZeros names each pair once, under the feature that has more zeros.
+// printZeros lists the pairs that never met. Each pair appears once, under whichever of its two
+// features has more such pairs.
 func (t Table) printZeros(w io.Writer) {
 	left := features()
 	neverMet := func(a Feature) (others []string) {

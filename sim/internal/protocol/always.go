@@ -2,7 +2,7 @@ package protocol
 
 import "strings"
 
-// violation is a set of things that must never happen.
+// violation is a bit set of the invariants that are broken.
 type violation uint8
 
 const (
@@ -38,7 +38,8 @@ func (v violation) String() string {
 	return strings.Join(all, "; ")
 }
 
-// judgeElection checks a new leader and those who vote for it.
+// judgeElection returns the invariants that are broken if candidate is elected by voters, a bit set
+// of nodes.
 func (s *state) judgeElection(p *protocol, candidate *node, voters uint) (broken violation) {
 	known := !s.elected
 	for i, n := range s.node {
@@ -49,7 +50,7 @@ func (s *state) judgeElection(p *protocol, candidate *node, voters uint) (broken
 			}
 		}
 	}
-	if !known { // by any of them, the latest term may be the one that they vote in
+	if !known { // no voter knows the latest term, so they may elect a second leader in that term
 		broken |= twoLeaders
 	}
 	if s.log[candidate.last] == lacking {
@@ -61,7 +62,8 @@ func (s *state) judgeElection(p *protocol, candidate *node, voters uint) (broken
 	return broken
 }
 
-// stillCommits reports whether a leader has a majority without those who voted for another one.
+// stillCommits reports whether leader still has a majority without the nodes in the bit set others,
+// which have voted for another candidate.
 func (s *state) stillCommits(p *protocol, leader *node, others uint) bool {
 	voters, follow := 0, 0
 	for i := range s.node {
@@ -76,7 +78,7 @@ func (s *state) stillCommits(p *protocol, leader *node, others uint) bool {
 	return 2*follow > voters
 }
 
-// judge checks a state.
+// judge returns the invariants that state s breaks.
 func (s *state) judge(p *protocol) violation {
 	if s.broken != none || !s.split() {
 		return s.broken
@@ -92,9 +94,9 @@ func (s *state) judge(p *protocol) violation {
 	return none
 }
 
-// canElect reports whether B can have a leader with all acknowledged entries after all nodes have
-// restarted, but for an unreachable one. With an unreachable node it must not depend on blank
-// replicas: to fill them takes long.
+// canElect reports whether B can elect a leader that has all acknowledged entries, after all nodes
+// have restarted. The node unreachable, if not nil, does not take part. In that case the votes of
+// blank replicas do not count either, because filling a blank replica takes a long time.
 func (s *state) canElect(p *protocol, unreachable *node) bool {
 	for i := range s.node {
 		candidate := &s.node[i]

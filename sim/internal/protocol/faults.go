@@ -1,9 +1,10 @@
 package protocol
 
-// restart loses the part that was in memory. B's replica runs again when A's replica has applied
-// the split entry again. Until then it is like an unreachable one, so this takes no step of its
-// own. If the part cannot be made again, the replica never runs. For other replicas a restart is
-// like an election.
+// restart restarts a node whose replica of B still depends on the part, which exists only in
+// memory. B's replica runs again once A's replica has reapplied the split entry. Until then it
+// behaves like an unreachable replica, so the model needs no separate step for that. If the part
+// cannot be rebuilt, the replica never runs again. Restarts of other replicas are not modeled,
+// because they have the same effect as an election.
 func (p *protocol) restart(s *state, n *node) bool {
 	if n.manifest != basedOnPart || n.stopped {
 		return false
@@ -17,7 +18,8 @@ func (p *protocol) restart(s *state, n *node) bool {
 	return true
 }
 
-// loseDisk makes a node blank. Until all that was on the disk is replaced, no other disk is lost.
+// loseDisk erases a node's disk. No other disk is lost until all replicas that were on this disk
+// have been replaced.
 func (p *protocol) loseDisk(s *state, n *node) bool {
 	if s.used.losses == p.bounds.losses || s.unrepaired || n.parent == noParent && n.manifest == nothing {
 		return false
@@ -29,7 +31,7 @@ func (p *protocol) loseDisk(s *state, n *node) bool {
 	return true
 }
 
-// noteRepairs notes that all that was on a lost disk is replaced.
+// noteRepairs clears s.unrepaired once all replicas that were on the lost disk have been replaced.
 func (s *state) noteRepairs() {
 	if all, alive := s.membersOfA(); s.unrepaired && alive == all && (!s.split() || s.threeMembers()) {
 		s.unrepaired = false

@@ -34,7 +34,8 @@ func (p *protocol) canChange(s *state, leader *node) bool {
 	return leader != nil && (s.log[leader.last] == acknowledged || !p.keeps(oneChange))
 }
 
-// change proposes a configuration with another role for one node. The leader uses it at once.
+// change proposes a configuration in which node n has role r. The leader uses the new configuration
+// immediately.
 func (p *protocol) change(s *state, leader, n *node, r role) bool {
 	s.propose(leader)
 	n.roles[leader.last] = r
@@ -85,9 +86,10 @@ func (p *protocol) mayRemove(s *state, leader, n *node) bool {
 	return s.isLost(n, r) || r.votes() && voters > 3
 }
 
-// delayRemoval and lateRemoval are removeMember with a message that arrives late. With the rule
-// stepsNameTheirPlan it is refused unless the configuration is still the same, and then it is like
-// one that arrives at once. So these steps exist only without the rule.
+// delayRemoval and lateRemoval together model a removeMember request that arrives late. With the
+// rule stepsNameTheirPlan, such a request is refused unless the configuration is unchanged, in
+// which case it has the same effect as a prompt request. These two steps are therefore needed only
+// when that rule is left out.
 func (p *protocol) delayRemoval(s *state, n *node) bool {
 	leader := s.leader()
 	if p.keeps(stepsNameTheirPlan) || n.late || !p.canChange(s, leader) || !p.mayRemove(s, leader, n) {
@@ -106,14 +108,14 @@ func (p *protocol) lateRemoval(s *state, n *node) bool {
 	return p.change(s, leader, n, 0)
 }
 
-// deleteReplica deletes the directory of a replica that is no longer a member, after the manifest
-// says so.
+// deleteReplica deletes the directory of a replica that is no longer a member. The node first marks
+// the replica as removed in its manifest.
 func (p *protocol) deleteReplica(s *state, n *node) bool {
 	if !n.has() || n.leader || !p.isRemoved(s, n) {
 		return false
 	}
 	if n.manifest == basedOnPart && !p.keeps(manifestComesFirst) {
-		n.last, n.current, n.cameBack = first, false, true // it crashed between the two, and A's log is applied again
+		n.last, n.current, n.cameBack = first, false, true // the node crashes before it updates the manifest, and reapplying A's log recreates the replica
 		return true
 	}
 	n.forgetB()
@@ -123,9 +125,9 @@ func (p *protocol) deleteReplica(s *state, n *node) bool {
 	return true
 }
 
-// isRemoved reports whether the node learns that its replica is no member. B's leader says so after
-// a linearizable read of a committed configuration. Without that read, a replica whose log is old
-// may say so of a member that was added later.
+// isRemoved reports whether node n can learn that its replica is no longer a member. Normally B's
+// leader says so, after a linearizable read of a committed configuration. Without that read, a
+// replica with an old log could wrongly say so about a member that was added later.
 func (p *protocol) isRemoved(s *state, n *node) bool {
 	for i := range s.node {
 		other := &s.node[i]
@@ -138,8 +140,9 @@ func (p *protocol) isRemoved(s *state, n *node) bool {
 	return false
 }
 
-// isLost reports whether the member with this role on the node is gone for ever, because its disk
-// is lost. A first member whose parent has not applied the split entry yet is not lost.
+// isLost reports whether the member with role r on node n is permanently gone, because its disk was
+// lost. An initial member of B is not lost if A's replica on the node has merely not applied the
+// split entry yet.
 func (s *state) isLost(n *node, r role) bool {
 	if n.has() && n.number == r.number() {
 		return false

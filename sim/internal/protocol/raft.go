@@ -12,17 +12,18 @@ func (s *state) leader() *node {
 	return nil
 }
 
-// answers reports whether the replica on the node answers a message for this member.
+// answers reports whether the replica on node n answers a message that is addressed to the member
+// with role r.
 func (p *protocol) answers(n *node, r role) bool {
 	return r != 0 && n.runs() && (n.number == r.number() || !p.keeps(numbersChecked))
 }
 
-// grants reports whether a replica of B on node n, with the log up to own, votes for a candidate
-// with the log up to its.
+// grants reports whether the replica of B on node n votes for candidate. The replica's log ends at
+// the entry own, and the candidate's log ends at the entry its.
 //
-// Blank replicas vote, and so do learners, whatever their logs have: no entry was ever acknowledged
-// with their help. If a learner refused, and could not stand itself, a leader that it needs might
-// never be elected.
+// Blank replicas and learners vote for any candidate, whatever their logs contain. That is safe
+// because no entry was ever acknowledged with their help. It is also necessary: a learner cannot be
+// a candidate itself, so if it refused its vote, the shard might never elect a leader.
 func (p *protocol) grants(n *node, own uint8, candidate *node, its uint8) bool {
 	if own == blank {
 		return true
@@ -34,8 +35,9 @@ func (p *protocol) grants(n *node, own uint8, candidate *node, its uint8) bool {
 	return own <= its && (known || p.keeps(unknownGetVotes))
 }
 
-// electorate returns who would vote for the candidate, as a set of nodes, and how many votes it
-// needs. It asks the voters of the configuration that it uses, committed or not.
+// electorate returns the bit set of the nodes that would vote for the candidate, and the number of
+// votes that the candidate needs. The candidate asks the voters of its latest configuration,
+// whether that is committed or not.
 func (p *protocol) electorate(s *state, candidate *node) (voters uint, needed int) {
 	if candidate.leader || !candidate.runs() || candidate.last == blank {
 		return 0, 0
@@ -56,11 +58,12 @@ func (p *protocol) electorate(s *state, candidate *node) (voters uint, needed in
 	return voters, size/2 + 1
 }
 
-// elect makes a replica of B the leader, with the votes of these nodes. It adds an entry of its own
-// term at once.
+// elect makes candidate the leader of B, with the votes of the nodes in the bit set voters. The new
+// leader immediately appends an entry of its own term.
 //
-// Earlier leaders do nothing from now on. This hides no sequence: they reach only nodes that have
-// not heard of the new term, so all that they do could have been done before this election.
+// Earlier leaders do nothing from now on. This simplification loses no behavior: they could reach
+// only nodes that have not heard of the new term, so anything they did could also have happened
+// before this election.
 func (p *protocol) elect(s *state, candidate *node, voters uint) {
 	s.broken = s.judgeElection(p, candidate, voters)
 	for i := range s.node {
@@ -122,14 +125,16 @@ func (p *protocol) commit(s *state) {
 	clear(s.log[:])
 	s.log[leader.last] = acknowledged
 	leader.leader = leader.roles[leader.last].votes()
-	// From now on an election without this entry is an error, whichever its term.
+	// From now on, electing a leader that lacks this entry is an error regardless of the term, so
+	// the model can forget which nodes know the latest term.
 	s.elected = false
 	for i := range s.node {
 		s.node[i].current = false
 	}
 }
 
-// majorities calls f with each set of so many of the voters that has the candidate in it.
+// majorities calls f for each subset of the bit set voters that has exactly needed members and
+// includes the candidate.
 func majorities(voters uint, needed, candidate int, f func(uint)) {
 	for set := voters; set != 0; set = (set - 1) & voters {
 		if set>>candidate&1 == 1 && bits.OnesCount(set) == needed {

@@ -16,7 +16,7 @@ func (p *protocol) keeps(r rule) bool { return p.without != r }
 // rule is a rule of the protocol.
 type rule string
 
-// allRules is for a protocol that leaves none out.
+// allRules is the value of protocol.without that leaves no rule out.
 const allRules rule = ""
 
 // How a shard splits.

@@ -10,30 +10,30 @@ import (
 // result is what a search has found.
 type result struct {
 	states   int
-	complete bool // there are no more states
+	complete bool // all reachable states were visited
 	broken   violation
-	path     []string // the shortest sequence of steps that breaks it
+	path     []string // the shortest sequence of steps that leads to the violation
 }
 
 func (r result) String() string {
 	return fmt.Sprintf("%s after %d steps:\n\t%s", r.broken, len(r.path), strings.Join(r.path, "\n\t"))
 }
 
-// search has all states that were seen. They have numbers, in the order of their distance from the
-// beginning.
+// search holds all states seen so far by a breadth-first search. States are numbered in the order
+// of their distance from the start.
 type search struct {
 	p      *protocol
 	start  state
 	seed   maphash.Seed
 	number map[uint64]uint32 // by the hash of the state
 	hashes []uint64
-	before []uint32 // the state that each was first reached from
-	ends   []bool   // whether the work can be finished from there
+	before []uint32 // for each state, the state from which it was first reached
+	ends   []bool   // for each state, whether the work can be finished from it
 	steps  [][2]uint32
 }
 
-// run tries all sequences of steps, the shortest first, until something is broken or there are
-// limit states. With a violation it looks for that one only.
+// run tries all sequences of steps, shortest first, until an invariant is broken or it has seen
+// limit states. If only is not none, it stops only at that violation.
 func run(p *protocol, start state, limit int, only violation) result {
 	x := &search{p: p, start: start, seed: maphash.MakeSeed(), number: map[uint64]uint32{}}
 	start.normalize()
@@ -42,7 +42,7 @@ func run(p *protocol, start state, limit int, only violation) result {
 	for level := []state{start}; len(level) > 0; {
 		var following []state
 		for i := range level {
-			if level[i].broken != none { // what follows an impossible election means nothing
+			if level[i].broken != none { // the states after an invalid election are meaningless
 				at++
 				continue
 			}
@@ -105,8 +105,8 @@ func (x *search) stuck() (number uint32, found bool) {
 	return uint32(max(at, 0)), at >= 0
 }
 
-// path returns the steps that led to a state. normalize has sorted the nodes after each step, so
-// names keeps track of them.
+// path describes the steps that led to state number to. normalize reorders the nodes after each
+// step, so the variable names tracks the original number of each node.
 func (x *search) path(to uint32) (path []string) {
 	var hashes []uint64
 	for ; to != 0; to = x.before[to] {

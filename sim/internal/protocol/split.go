@@ -39,9 +39,10 @@ func (p *protocol) splitA(s *state) bool {
 	return true
 }
 
-// applySplit makes B's first state in memory when A's replica has learned that the split entry is
-// committed: from the log, from a snapshot, or again after a restart. The manifest is written
-// first, and nothing else. For a replica that is based on the part already, see restart.
+// applySplit creates B's initial state in memory, when A's replica on node n learns that the split
+// entry is committed: from the log, from a snapshot, or again after a restart. The node writes only
+// its manifest to disk, and does so first. For a replica that is already based on the part, see
+// restart.
 func (p *protocol) applySplit(s *state, n *node) bool {
 	if !s.split() || !n.inA || n.parent == noParent || !s.majorityOfA() {
 		return false
@@ -60,7 +61,8 @@ func (p *protocol) applySplit(s *state, n *node) bool {
 	return true
 }
 
-// writeSnapshot makes a replica independent of A: from now on it starts by itself.
+// writeSnapshot makes a replica of B independent of A: from now on it can start from its own
+// snapshot.
 func (p *protocol) writeSnapshot(_ *state, n *node) bool {
 	if n.manifest != basedOnPart || n.stopped {
 		return false
@@ -93,8 +95,8 @@ func (p *protocol) releasePart(s *state) bool {
 	return true
 }
 
-// moveA replaces a replica of A by a new one on another node, or on the same one with a new disk.
-// That this takes several steps is modelled for B.
+// moveA replaces a replica of A by a new replica on another node, or on the same node with a new
+// disk. It is a single step here; the separate steps of a move are modeled only for B.
 func (p *protocol) moveA(s *state, old, to *node) bool {
 	if !old.inA || to.parent != noParent || to.inA && to != old || !s.majorityOfA() {
 		return false

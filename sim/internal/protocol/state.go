@@ -8,17 +8,18 @@ import (
 
 const (
 	nodes   = 5 // three with the first replicas, two spare
-	entries = 7 // the first state, the last entries of five logs, a new one
+	entries = 7 // the initial state, the last entry of each of five logs, and one new entry
 )
 
-// state is the whole cluster at one moment: shard A, which splits, and shard B, which it makes.
+// state is the whole cluster at one moment: shard A, which splits, and shard B, which the split
+// creates.
 //
-// Of A the model has the committed log only: its members, the split entry, and the entry that
-// releases the part. How a Raft group agrees on a log is modelled for B.
+// For A, the model has only the committed log: its members, the split entry, and the entry that
+// releases the part. How a Raft group agrees on a log is modeled only for B.
 type state struct {
 	node       [nodes]node
 	log        [entries]status // B's entries
-	count      uint8           // of them
+	count      uint8           // number of entries in log
 	released   bool            // A has committed the entry that releases the part
 	elected    bool            // B has had an election since the last acknowledged entry
 	used       bounds
@@ -26,7 +27,7 @@ type state struct {
 	broken     violation
 }
 
-// bounds says how often something happens that could happen for ever.
+// bounds limits the events that could otherwise repeat forever. In state.used it counts them.
 type bounds struct {
 	losses uint8 // lost disks
 	movesA uint8 // replicas of A that are replaced though their disks are good
@@ -37,16 +38,16 @@ type bounds struct {
 type node struct {
 	parent  parent // A's replica here
 	inA     bool   // A's configuration names a replica here
-	planned bool   // so does the split entry that is proposed
+	planned bool   // the proposed split entry names a replica here
 
-	manifest manifest // what is durably noted about B's replica here
-	number   uint8    // of this replica
+	manifest manifest // what the node has durably recorded about its replica of B
+	number   uint8    // the number that identifies this replica
 	last     uint8    // last entry of its log
 	stopped  bool     // it cannot start, because the part that it is based on is gone
 	current  bool     // it knows the term of B's latest leader
 	leader   bool     // it is B's latest leader
 	cameBack bool     // it was removed before, and is there again
-	late     bool     // a message of a deposed coordinator is under way, to remove this member
+	late     bool     // a deposed coordinator's request to remove this member is still in flight
 
 	roles [entries]role // what the configuration of each entry says of this node
 }
@@ -78,17 +79,17 @@ const (
 	blank = 255 // instead of the last entry: the replica has received nothing
 )
 
-// status says which acknowledged entries are in a log that ends with this entry.
+// status says whether a log that ends with a given entry contains all acknowledged entries.
 type status uint8
 
 const (
-	lacking      status = iota // not all
-	complete                   // all, but this last one is not acknowledged
-	acknowledged               // all, and this is the last one of them
+	lacking      status = iota // some acknowledged entries are missing
+	complete                   // it has them all, and its last entry is not acknowledged
+	acknowledged               // it has them all, and its last entry is the newest acknowledged entry
 )
 
-// role is what a configuration says of a node: twice the number of the replica that is a member
-// there, plus one if it votes. 0 means that none is a member.
+// role is what a configuration says about a node. It is twice the number of the member replica on
+// that node, plus one if the replica votes. 0 means that the node has no member.
 type role uint8
 
 func learner(number uint8) role { return role(2 * number) }
@@ -122,8 +123,8 @@ func beforeSplit() state {
 	return s
 }
 
-// afterSplit returns a state in which B is independent, and no node has a replica of A. With fewer
-// states to come, a search gets further with what happens to B alone.
+// afterSplit returns a state in which B is independent, and no node has a replica of A. Fewer
+// states are reachable from it, so a search can explore the behavior of B alone more deeply.
 func afterSplit() state {
 	s := state{count: 1, released: true}
 	s.log[first] = acknowledged
@@ -137,8 +138,8 @@ func afterSplit() state {
 	return s
 }
 
-// normalize gives states that differ in names only the same form: it sorts the nodes. It returns
-// where each node was before.
+// normalize gives the same form to states that differ only in the names of nodes, replicas and
+// entries. To do so it sorts the nodes. It returns the previous index of each node.
 func (s *state) normalize() (from [nodes]uint8) {
 	s.dropEntries()
 	for i := range s.node {
@@ -154,13 +155,15 @@ func (s *state) normalize() (from [nodes]uint8) {
 	return from
 }
 
-// bytes returns the memory of a node, which has no gaps.
+// bytes returns the raw memory of a node. The struct has no padding, because all its fields are
+// made of single bytes.
 func (n *node) bytes() []byte { return (*[unsafe.Sizeof(*n)]byte)(unsafe.Pointer(n))[:] }
 
-// dropEntries forgets all entries that are no longer the last one of a log, because elections
-// compare only these. The first one stays: A's log can bring it back. Two neighbours that lack
-// acknowledged entries and have the same configuration become one: if a log that ends with one of
-// them can win an election, so can one that ends with the other.
+// dropEntries removes all entries that are no longer the last entry of any log, because elections
+// compare only last entries. Entry 0 always stays, because reapplying A's log can bring it back.
+//
+// It also merges two adjacent entries if both have the status lacking and the same configuration:
+// if a log that ends with one of them can win an election, so can a log that ends with the other.
 func (s *state) dropEntries() {
 	var used [entries + 1]bool
 	used[first] = true
@@ -202,16 +205,16 @@ func (s *state) sameMembers(a, b uint8) bool {
 	return !slices.ContainsFunc(s.node[:], func(n node) bool { return n.roles[a] != n.roles[b] })
 }
 
-// Numbers of the replicas on one node. The protocol never gives a number twice. The model needs
-// only to tell these apart.
+// These numbers identify the replicas of B on one node. The real protocol never reuses a number,
+// but the model only needs to distinguish these four cases.
 const (
-	splitNumber   = 1 // the one that the split makes
-	presentNumber = 2 // another one, which is there now
-	oldNumber     = 3 // all that are gone
-	newNumber     = 4 // one that was just made
+	splitNumber   = 1 // the replica that the split creates
+	presentNumber = 2 // a later replica that is on the node now
+	oldNumber     = 3 // any later replica that is gone
+	newNumber     = 4 // a replica that was just created
 )
 
-// renumber replaces the numbers of all replicas but the one that the split makes.
+// renumber replaces each replica number except splitNumber with presentNumber or oldNumber.
 func (n *node) renumber() {
 	for e, r := range n.roles {
 		if r.number() <= splitNumber {

@@ -3,16 +3,16 @@ package protocol
 // step is something that can happen. It changes the state and returns true, or it returns false and
 // changes nothing.
 type step struct {
-	text  string // with the numbers of the nodes
+	text  string // a format string that takes the numbers of the nodes
 	alone func(*protocol, *state) bool
 	node  func(*protocol, *state, *node) bool
 	pair  func(*protocol, *state, *node, *node) bool
 
-	fault   bool // nobody relies on it to happen
-	replays bool // nor on this one, when A's logs need no longer have the part
+	fault   bool // progress must not depend on this step
+	replays bool // progress must not depend on this step once A has released the part
 }
 
-// steps returns all steps but elections: those of the split, those of moves, and faults.
+// steps returns all steps except elections: the steps of the split, the steps of moves, and faults.
 func steps() []step {
 	return []step{
 		{text: "the split is planned again, for the present members of A", alone: (*protocol).planSplit},

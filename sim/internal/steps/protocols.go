@@ -2,7 +2,8 @@ package steps
 
 import "slices"
 
-// Protocols returns the table. Each protocol is described beside its package.
+// Protocols returns all protocols with their steps. Each protocol is documented next to the package
+// that implements it.
 func Protocols() []Protocol { return slices.Concat(ofRaft(), ofKeys(), ofFeatures(), ofTopology()) }
 
 func ofRaft() []Protocol {

@@ -11,8 +11,8 @@ import (
 // Protocol is a sequence of steps that nodes take together.
 type Protocol struct {
 	Name string
-	// UsedBy names the features of a workload and the classes of faults that make it run. Empty: it
-	// runs in every seed.
+	// UsedBy names the workload features and the fault classes that make the protocol run. If it is
+	// empty, the protocol runs in every seed.
 	UsedBy []string
 	// Frequent says that it runs many times a second.
 	Frequent bool
@@ -22,9 +22,11 @@ type Protocol struct {
 // Step is one moment of a protocol.
 type Step struct {
 	Name string // such as "split: release-part committed"; unique
-	// Signal is the beginning of a text that shows the step: see tap.Signal and LogSignal.
+	// Signal is the prefix of the signal text by which the step is recognized; see tap.Signal and
+	// LogSignal.
 	Signal string
-	// Roles of the node that takes the step, and of the one that gets its message; "": none.
+	// Actor is the role of the node that takes the step, and Receiver is the role of the node that
+	// gets its message. "" means no role.
 	Actor, Receiver string
 	// IsMessage says that the step is a message, which the network can delay or lose.
 	IsMessage bool
@@ -58,7 +60,8 @@ func Named(name string) (s Step, ok bool) {
 	return Step{}, false
 }
 
-// Messages takes the name of a protocol or of one step, and names its steps that are messages.
+// Messages returns the names of the steps that are messages, among the steps selected by name. name
+// is the name of a protocol or of a single step.
 func Messages(name string) (names []string) {
 	for _, s := range All() {
 		if s.IsMessage && (s.Name == name || strings.HasPrefix(s.Name, name+": ")) {
@@ -96,8 +99,8 @@ func clientCall(request, server string) []Step {
 	return append(message("client request", "client request "+request, "", server), message("client reply", "client reply "+request, server, "")...)
 }
 
-// entry is a log entry: when its leader first sends it, and when a majority has stored it. At that
-// moment the leader does not know it yet.
+// entry returns the two steps of a log entry: when the leader first sends it, and when a majority
+// has stored it. At the second step, the leader does not yet know that the entry is committed.
 func entry(command, leader string) []Step {
 	return []Step{
 		{Name: command + " proposed", Signal: "proposed " + command, Actor: leader},

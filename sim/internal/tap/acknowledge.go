@@ -22,7 +22,7 @@ func (s *shard) appended(q *request, a *reply) {
 	s.message(q.taken(), q.to, q.from)
 	t := s.known.terms[q.Term]
 	if t == nil || t.leader != q.from {
-		return // already reported
+		return // termOf has already reported the second leader
 	}
 	t.acknowledged[q.to] = max(t.acknowledged[q.to], q.end().index)
 	s.lagProbes(t)
@@ -43,8 +43,9 @@ func (s *shard) checkSuccess(q *request, a *reply) bool {
 	return true
 }
 
-// checkDisk compares the follower's disk with its reply. It does so whenever entries were sent
-// again or replaced, because bugs are most likely there, and otherwise only sometimes.
+// checkDisk compares the follower's disk with its reply. It always does so if entries were sent
+// again or replaced, because bugs are most likely there. Otherwise it checks only a sample of the
+// replies.
 func (s *shard) checkDisk(q *request, t *termState, o overlap) {
 	if o == noOverlap {
 		s.sampleDisk(q.to)
@@ -55,13 +56,14 @@ func (s *shard) checkDisk(q *request, t *termState, o overlap) {
 	}
 }
 
-// auditSuffix checks that a follower has really deleted old entries after those that it has stored.
+// auditSuffix checks that a follower that accepted conflicting entries has really deleted the old
+// entries that followed them in its log.
 func (s *shard) auditSuffix(q *request, t *termState, image *nodedisk.Image) {
 	if image.Term != q.Term || q.kind != appendEntries {
 		return
 	}
 	if q.end().index < image.SnapshotIndex() {
-		return // the follower has skipped them (guard G21), and deletes its log later (guard G8)
+		return // the follower skipped entries that its snapshot covers (raftguard G21), and deletes its old log later (G8)
 	}
 	for i := q.end().index + 1; i <= image.Last; i++ {
 		if have, there := image.EntryTerm(i); there && have != t.log[i] {
@@ -72,7 +74,8 @@ func (s *shard) auditSuffix(q *request, t *termState, image *nodedisk.Image) {
 	}
 }
 
-// advance records what a majority has, if the last entry is of the leader's own term.
+// advance updates t.replicated to the highest index that a majority has acknowledged, provided that
+// this entry is of the leader's own term. It then commits what is known to be synced.
 func (s *shard) advance(t *termState) {
 	switch have := s.known.majority(t); {
 	case have <= t.replicated:
@@ -87,7 +90,8 @@ func (s *shard) advance(t *termState) {
 	s.commitSynced(t)
 }
 
-// signalReplicated marks the first moment at which the leader may commit entries. Faults aim at it.
+// signalReplicated signals each entry that has just reached a majority. This is the first moment at
+// which the leader may commit the entry, so faults aim at it.
 func (s *shard) signalReplicated(t *termState) {
 	for i, term := t.replicated, t.term; ; i-- {
 		k := s.known.entries[i][term]
@@ -100,7 +104,8 @@ func (s *shard) signalReplicated(t *termState) {
 	}
 }
 
-// commitSynced commits what a majority has synced, with the leader or without it.
+// commitSynced marks as committed the entries that a majority is known to have synced. That
+// majority may consist of followers alone, or include the leader.
 func (s *shard) commitSynced(t *termState) {
 	have := min(t.replicated, max(t.synced, s.known.majorityOfFollowers(t)))
 	if have > t.committed && t.log[have] == t.term {
@@ -124,7 +129,8 @@ func (s *shard) commitUpTo(index uint64, t *termState) {
 	}
 	for i := index; i > 0; i-- {
 		if _, ok := s.known.committed[i]; ok {
-			// already committed; recordLeaderLog finds leaders with a different entry
+			// This entry is already committed. recordLeaderLog detects leaders that have a
+			// different entry here.
 			break
 		}
 		s.known.committed[i] = committedEntry{term, t.term}

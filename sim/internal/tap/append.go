@@ -79,15 +79,17 @@ func (s *shard) append(c *connection, q *request) {
 	s.checkCommitIndex(c, t, q)
 }
 
-// isNewerThanMessage: hashicorp/raft reads the log for a message in a separate goroutine. If the
-// leader is replaced at this time, the message can contain an old previous entry and new entries
-// after it. This is an error only if a follower accepts them (G15), see appended.
+// isNewerThanMessage reports whether entry e has a higher term than the request that carries it.
+// This can happen because hashicorp/raft reads the log for a message in a separate goroutine: if
+// the leader is replaced meanwhile, the message can contain entries of the new leader. It is an
+// error only if a follower accepts such entries (raftguard G15); see appended.
 func isNewerThanMessage(q *request, e *logEntry) bool {
 	return e.Term > q.Term
 }
 
-// recordEntry reports two different entries with the same index and term, or the same entry after
-// different ones.
+// recordEntry records an entry that a leader sends; previous is the term of the entry before it. It
+// reports a violation of Raft's log matching property: two different entries with the same index
+// and term, or the same entry with different predecessors.
 func (s *shard) recordEntry(e *logEntry, previous uint64, q *request) {
 	at := s.known.entries[e.Index]
 	if at == nil {
@@ -114,8 +116,9 @@ func (s *shard) recordEntry(e *logEntry, previous uint64, q *request) {
 	}
 }
 
-// recordLeaderLog saves that the leader's log has this entry, and reports it if the leader has sent
-// a different one before.
+// recordLeaderLog records that the leader's log has an entry of the given term at index. It reports
+// a failure if the leader has sent a different entry for that index before, or if a different entry
+// was committed there in an earlier term.
 func (s *shard) recordLeaderLog(t *termState, q *request, index, term uint64) {
 	if index == 0 || term > t.term { // a later leader has already changed the log
 		return
@@ -134,8 +137,9 @@ func (s *shard) recordLeaderLog(t *termState, q *request, index, term uint64) {
 	}
 }
 
-// checkLaterLeaders: the package may find out that an entry is committed only after later leaders
-// have sent messages. They must have the entry too.
+// checkLaterLeaders checks that the leaders of terms after t have no different entry at an index
+// that has just become committed. It is needed because the tap may learn that an entry is committed
+// only after later leaders have already sent messages.
 func (s *shard) checkLaterLeaders(index, term uint64, t *termState) {
 	if t.term >= s.known.highest {
 		return
@@ -151,8 +155,9 @@ func (s *shard) checkLaterLeaders(index, term uint64, t *termState) {
 	}
 }
 
-// checkCommitIndex: a leader's commit index must not be higher than what it had learnt as a
-// follower, or what a majority has acknowledged in its own term.
+// checkCommitIndex checks the commit index in a leader's request. The index must be covered either
+// by what the leader had learned as a follower, or by what a majority has acknowledged in the
+// leader's own term.
 func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 	told := q.LeaderCommitIndex
 	defer func() { s.known.node(q.to).commitIndex = max(s.known.node(q.to).commitIndex, told) }()
@@ -166,7 +171,7 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 	}
 	c.commit.term, c.commit.index = q.Term, told
 	if told > s.known.node(q.from).commitIndex {
-		s.advance(t) // after the removal of a voter, a majority may have more without a new reply
+		s.advance(t) // removing a voter can create a majority without any new reply
 	}
 	if told <= s.known.node(q.from).commitIndex || s.known.committedInEarlierTerm(t, told) {
 		return

@@ -24,10 +24,12 @@ type sentEntry struct {
 type Entry struct {
 	commitlog.Entry
 	Sent timeline.Time // when it was first sent
-	// Election is when a vote was first asked for in its term; 0 if its leader needed none.
+	// Election is the time of the first vote request in the entry's term, or 0 if the leader needed
+	// no votes.
 	Election  timeline.Time
 	Committed timeline.Time // when a majority had acknowledged it
-	// ChangesMembers: it is a configuration, but not the first. HasLearners is about that one.
+	// ChangesMembers is set if the entry is a configuration other than the first. HasLearners is
+	// set if, in addition, that configuration has learners.
 	ChangesMembers, HasLearners bool
 }
 
@@ -76,9 +78,9 @@ func (t *Tap) Leader(shard wire.Shard) string {
 	return ""
 }
 
-// Committed returns the committed entries of a shard by index, as they were sent. Entries that were
-// never sent are missing: the first configuration, and all entries of a shard with a single
-// replica.
+// Committed returns the committed entries of a shard in index order, as they were sent. Entries
+// that were never sent are missing: the first configuration, and all entries of a shard with a
+// single replica.
 func (t *Tap) Committed(shard wire.Shard) []Entry {
 	s := t.shards.get(shard)
 	s.readLeaderDisks()

@@ -19,7 +19,7 @@ type connection struct {
 	replied  uint64     // highest term in a reply on this connection
 	snapshot *incoming
 	commit   struct{ term, index uint64 } // last commit index that was sent here
-	// of a control connection: the requests for reads without a reply, by number
+	// questions holds, for a control connection, the unanswered read requests by their number.
 	questions map[uint64]readQuestion
 	http      *httpConnection // nil if nobody wants signals
 	tls       *tlsConnection  // nil if it is not encrypted
@@ -30,10 +30,10 @@ type direction struct {
 	buf     []byte
 	scan    scanner
 	greeted bool
-	kind    int    // only there: kind of the next request, -1 before its first byte
-	err     string // only back: the error before the reply
+	kind    int    // requests only: the kind of the next request, or -1 before its first byte
+	err     string // replies only: the error text that precedes the reply
 	hasErr  bool
-	skip    int64 // only there: remaining bytes of a snapshot
+	skip    int64 // requests only: the remaining bytes of a snapshot
 
 	sent, arrived int64
 	parts         []part // parts that have not arrived completely
@@ -43,11 +43,11 @@ type direction struct {
 
 // part is a message or a snapshot.
 type part struct {
-	end      int64 // position of its end in the direction
+	end      int64 // offset of the part's end in the byte stream
 	snapshot bool
 }
 
-// came counts bytes that have arrived.
+// came records that n more bytes have arrived.
 func (d *direction) came(n int) {
 	d.arrived += int64(n)
 	for len(d.parts) > 0 && d.parts[0].end <= d.arrived {
@@ -92,7 +92,7 @@ func (c *connection) sentBytes(back bool, b []byte) {
 	}
 }
 
-// cameEncrypted counts encrypted bytes that have arrived.
+// cameEncrypted records that n more encrypted bytes have arrived.
 func (c *connection) cameEncrypted(back bool, n int) {
 	d, encrypted := &c.there, &c.tls.there
 	if back {

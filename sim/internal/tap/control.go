@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// The control connections of kvorum's peer port. A frame has a kind, the number of a request and
-// three other numbers, in big-endian order. This code is separate from kvorum's own on purpose.
+// These constants describe the control connections of kvorum's peer port. A frame consists of a
+// kind byte, a request number and three more numbers, all big-endian. The tap deliberately does not
+// share this code with kvorum.
 const (
 	kindControl       = 3
 	controlFrameBytes = 1 + 4*8
@@ -14,18 +15,18 @@ const (
 	controlReadIndex  = 2
 	controlProbe      = 5    // its last number is the length of the padding that follows
 	controlReply      = 0x80 // added to the kind of the request
-	// its numbers: the answer, the term, and the commit index
+	// The three numbers of a readIndexReply are the answer, the term, and the commit index.
 	readIndexReply = controlReadIndex | controlReply
 
-	answerYes     = 1 // to a ReadIndex request: a majority has confirmed the leader
-	answerWitness = 3 // the replica that has asked may look for that majority
+	answerYes     = 1 // for a ReadIndex request: a majority has confirmed the leader's term
+	answerWitness = 3 // the asking replica may collect the majority's confirmations itself
 )
 
 // readQuestion is a request on a control connection, and what was known when it was sent.
 type readQuestion struct {
-	term, configuration uint64 // that it names
-	repliedTerm         uint64 // the highest with which its receiver had replied
-	leaderTerm          uint64 // the highest that had a leader
+	term, configuration uint64 // the term and the configuration index named in the request
+	repliedTerm         uint64 // the highest term with which the receiver had replied
+	leaderTerm          uint64 // the highest term that had a leader
 }
 
 // controlRequest decodes one frame of the node that opened the connection. It returns its length,
@@ -41,7 +42,8 @@ func (c *connection) controlRequest(b []byte) int {
 	return length
 }
 
-// controlled is controlRequest for the node that accepted the connection.
+// controlled decodes and checks one reply frame from the node that accepted the connection. It
+// returns the frame's length, or 0 if the frame is not complete.
 func (c *connection) controlled(b []byte) int {
 	length := c.recordControl(b)
 	if length == 0 || b[0] != controlConfirm|controlReply && b[0] != readIndexReply {
@@ -68,14 +70,16 @@ func (c *connection) controlled(b []byte) int {
 
 func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(frame[1+8*i:]) }
 
-// checkWitness checks a replica that says for a read that it is in a term.
+// checkWitness checks a witness, which is a replica that confirms for a read that it is still in
+// the given term. The replica must not have replied with a higher term before it was asked.
 func (s *shard) checkWitness(name string, term uint64, q readQuestion) {
 	if term < q.repliedTerm {
 		s.fail("read-witness", "%s says for a read that it is in term %d, and had replied with %d before it was asked", name, term, q.repliedTerm)
 	}
 }
 
-// checkAsker checks a replica that a leader allows to count the witnesses of a read at index.
+// checkAsker checks a leader's decision to let the asking replica collect the confirmations for a
+// read at index itself. The replica must be in the leader's term and must know the current voters.
 func (s *shard) checkAsker(name string, term, index uint64, q readQuestion) {
 	if q.term != term {
 		s.fail("read-witness", "%s may count witnesses of term %d for a leader of term %d", name, q.term, term)

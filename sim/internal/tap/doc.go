@@ -2,11 +2,12 @@
 // the simulated network as they are sent. It shares no code with the nodes, so a bug in them cannot
 // hide itself.
 //
-// A node's goroutines may send messages in another order than that of Raft's decisions. The package
-// therefore checks a rule only where the order of the messages proves something. If a message that
-// has not arrived yet may have removed an entry from a log, the entry counts as removed.
+// A node's goroutines may send messages in a different order than the one in which Raft made its
+// decisions. The package therefore checks a rule only where the order of the messages proves
+// something. If a message that is still in flight may have removed an entry from a log, the entry
+// counts as removed.
 //
-// Two terms are used everywhere:
+// The package uses two words with a specific meaning:
 //
 //   - An entry is committed when a majority has synced it in the entry's own term. A follower
 //     shows that by its reply; for the leader see leaderdisk.go. A committed entry never changes.

@@ -9,23 +9,26 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 )
 
-// explanation belongs to the error that is being reported.
+// explanation holds the summary and the proofs of the error that is being reported.
 type explanation struct {
 	shard   *wire.Shard
 	summary string
 	proofs  []proof
 }
 
-// proof selects the first message of the shard for which it is true.
+// proof is a predicate that selects a message as evidence for an error. The first matching message
+// of the shard is used.
 type proof func(*traceviewer.Message) bool
 
-// explain says the next error in plain words, and which messages prove it.
+// explain sets the plain-language summary of the next error to be reported, and the proofs that
+// select its messages.
 func (r *reporter) explain(proofs []proof, format string, a ...any) {
 	r.explanation = explanation{summary: fmt.Sprintf(format, a...), proofs: proofs}
 }
 
-// Evidence returns what is known about an error, during its call of Config.Fail. At other times it
-// is empty. It searches all messages, so call it only for errors that are kept.
+// Evidence returns what is known about the error that is being reported. It is valid only during a
+// call of Config.Fail, and is empty at other times. It searches all messages, so call it only for
+// errors that will be kept.
 func (t *Tap) Evidence() traceviewer.Evidence {
 	x := t.report.explanation
 	e := traceviewer.Evidence{Summary: x.summary, Shard: x.shard}
@@ -51,7 +54,8 @@ func (r *reporter) find(shard wire.Shard, proofs ...proof) (found []*traceviewer
 
 func (r *reporter) isCurrent(m *traceviewer.Message) bool { return m == r.current }
 
-// asksForVote: a candidate that is its own voter shows this by asking any other.
+// asksForVote selects the candidate's vote request to voter. If voter is the candidate itself, any
+// of its vote requests matches, because asking others implies voting for itself.
 func asksForVote(voter, candidate string, term uint64) proof {
 	return func(m *traceviewer.Message) bool {
 		return m.Kind == traceviewer.Vote && !m.Reply && m.Term == term && m.From == NodeOf(candidate) && (m.To == NodeOf(voter) || voter == candidate)
@@ -73,21 +77,23 @@ func namesTerm(replica string, term uint64) proof {
 	}
 }
 
-// sendsEntry: a leader of this term or a later one sends the entry.
+// sendsEntry selects a message in which a leader of the given term or a later one sends the entry
+// at index.
 func sendsEntry(index, term uint64) proof {
 	return func(m *traceviewer.Message) bool {
 		return m.Kind == traceviewer.Entries && !m.Reply && m.Term >= term && m.First <= index && index <= m.Last
 	}
 }
 
-// storesEntry: the replica acknowledges the entry; any replica if it is "".
+// storesEntry selects a message in which the replica acknowledges the entry. If replica is "", any
+// replica matches.
 func storesEntry(replica string, index, term uint64) proof {
 	return func(m *traceviewer.Message) bool {
 		return (m.Kind == traceviewer.Entries || m.Kind == traceviewer.Snapshot) && m.Yes && m.Term >= term && index <= m.Last && (replica == "" || m.From == NodeOf(replica))
 	}
 }
 
-// hasEntry: the replica acknowledges the entry, or sends it as leader.
+// hasEntry selects a message in which the replica acknowledges the entry, or sends it as leader.
 func hasEntry(replica string, index, term uint64) proof {
 	stores, sends := storesEntry(replica, index, term), sendsEntry(index, term)
 	return func(m *traceviewer.Message) bool { return stores(m) || sends(m) && m.From == NodeOf(replica) }
@@ -117,8 +123,8 @@ func (r *reporter) explainLostVote(voter, candidate string, term uint64) {
 		"%s voted for %s in term %d, but the synced data on its disk does not have this vote", voter, candidate, term)
 }
 
-// Acknowledgement returns the first message in which a follower has stored a committed entry, if
-// there is one.
+// Acknowledgement returns the first message in which a follower acknowledged the committed entry at
+// index, or nil if there is none.
 func (t *Tap) Acknowledgement(shard wire.Shard, index uint64) []*traceviewer.Message {
 	entry, committed := t.shards.get(shard).known.committed[index]
 	if !committed {

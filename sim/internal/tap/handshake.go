@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// The handshake of kvorum's peer port: magic number, version, type, length, payload. This code is
-// separate from kvorum's own on purpose.
+// A handshake frame on kvorum's peer port consists of a magic number, a version, a type, a length
+// and a payload. The tap deliberately does not share this code with kvorum.
 const (
 	magic      = "kvrm"
 	frameHead  = 8
@@ -36,7 +36,7 @@ func frame(b []byte, want byte) (payload []byte, size int, ok bool, err error) {
 	if len(b) < frameHead {
 		return nil, 0, false, nil
 	}
-	if b[5] != want { // the nodes compare their versions
+	if b[5] != want { // b[4] is the version, which the nodes check themselves
 		return nil, 0, false, errHandshake
 	}
 	size = frameHead + int(binary.BigEndian.Uint16(b[6:]))

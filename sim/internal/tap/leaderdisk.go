@@ -5,15 +5,18 @@ import (
 	"slices"
 )
 
-// A leader sends commands before it has synced them, so it counts for a majority only as far as its
-// disk is known. Reading a disk is slow. So the leader's word is taken, as a promise that is
-// checked like those of followers. The disk is read if an answer is needed before that word comes.
+// A leader sends commands to its followers before it has synced them itself, so it counts towards a
+// majority only for the entries that it is known to have synced. Reading its disk for every entry
+// would be slow. Instead, when the leader's messages imply that it has synced an entry, the tap
+// believes that and records a promise, which is checked like the promises of followers. The tap
+// reads the leader's disk only if it needs to know before such a message is sent.
 
 // commandEntry is hashicorp/raft's type of the entries for the state machine.
 const commandEntry = 0
 
-// recordLeaderEntries records what a leader promises by sending entries: those that it has from
-// others, and all up to an entry of its own that is no command.
+// recordLeaderEntries records which entries a leader promises to have synced by sending q: the
+// entries that it received from earlier leaders, and all entries up to any entry of its own term
+// that is not a command.
 func (s *shard) recordLeaderEntries(t *termState, q *request) {
 	for _, e := range q.Entries {
 		switch {
@@ -25,8 +28,8 @@ func (s *shard) recordLeaderEntries(t *termState, q *request) {
 	}
 }
 
-// announced is called when the leader of t says that an index is committed. If it has made that
-// entry, in this term or an earlier one, it promises to have synced it.
+// announced is called when the leader of t says that index is committed. If that leader created the
+// entry, in this term or an earlier one, it thereby promises that it has synced the entry.
 func (s *shard) announced(t *termState, index uint64) {
 	if t.log[index] == t.term {
 		s.promiseUpTo(t, index)
@@ -59,8 +62,10 @@ func (s *shard) promiseUpTo(t *termState, index uint64) {
 	s.commitSynced(t)
 }
 
-// readLeaderDisks commits the entries that lacked only their leader's word, if it has synced them.
-// After a restart its disk proves nothing: it may have lost an entry, voted, and got it back.
+// readLeaderDisks reads the disks of leaders, and commits the entries for which only the leader's
+// sync was not yet known. It skips a leader that has restarted since its term began, because its
+// disk then proves nothing: it may have lost the entry, voted without it, and then received it
+// again.
 func (s *shard) readLeaderDisks() {
 	for _, t := range s.known.sortedTerms() {
 		if t.replicated <= s.known.commit || t.starts != s.known.node(t.leader).starts || s.report.config.Durable == nil {
@@ -68,7 +73,7 @@ func (s *shard) readLeaderDisks() {
 		}
 		image, err := s.report.config.Durable(s.number, t.leader)
 		if err != nil || image.Identity != nil && image.Identity.Node != t.leader {
-			continue // a fault has damaged or exchanged it
+			continue // a fault has damaged or swapped the disk
 		}
 		for i := t.replicated; i > t.synced; i-- {
 			if term, _ := image.EntryTerm(i); term == t.term {

@@ -223,7 +223,7 @@ func MessageEvents() (list []string) {
 	return list
 }
 
-// taken is the follower's reply that it has accepted the request.
+// taken returns the kind of message with which a follower accepts the request.
 func (q *request) taken() Message {
 	if q.kind == installSnapshot {
 		return SnapshotTaken

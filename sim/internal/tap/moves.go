@@ -2,26 +2,31 @@ package tap
 
 import "slices"
 
-// A replica moves in three changes of the members: a new one is added as a learner, it gets a vote,
-// and an old one is removed. Raft is safe in any order, so clients notice a wrong one only if
-// further replicas fail just then. These checks see it in the log.
+// A replica moves in three membership changes: a new replica is added as a learner, it is promoted
+// to a voter, and the old replica is removed. Raft is safe with any order of these changes, so
+// clients would notice a wrong order only if more replicas failed at just that time. The checks in
+// this file detect a wrong order directly in the log.
 
-// AllowVoters says that somebody has asked for so many voters of each shard. From now on a move may
-// leave that few, whatever the reply is.
+// AllowVoters tells the tap that an administrator has requested this number of voters for each
+// shard. From now on a move may leave that few voters, regardless of how the request was answered.
 func (t *Tap) AllowVoters(replicas int) { t.report.fewestVoters = min(t.report.fewestVoters, replicas) }
 
-// progress is how far a replica that began without a log can be.
+// progress tracks how far a replica that began with an empty log can have caught up.
 type progress struct {
-	// The commit index before the first message to it. It learns from this message whom to ask for
-	// a read, and has caught up only after a read. Later entries may be missing for good reasons.
+	// needed is the commit index before the first message to the replica. The replica must have the
+	// entries up to this index before it is promoted: it learns from that message whom to ask for a
+	// read, and it counts as caught up only after such a read. It may legitimately lack later
+	// entries.
 	needed uint64
-	// All entries up to this index were sent to it. Replies would not do: it may have applied
-	// entries whose acknowledgement was never sent.
+	// sent is the index up to which all entries were sent to the replica. Acknowledgements cannot
+	// be used instead, because the replica may have applied entries whose acknowledgement was never
+	// sent.
 	sent uint64
 }
 
-// checkReadReplicas looks at the members on non-voting nodes. That these cannot lead or count for a
-// majority follows: the other checks count only voters.
+// checkReadReplicas checks that no replica on a non-voting node is a voter. The other checks count
+// only voters, so this also ensures that such a replica neither leads nor counts towards a
+// majority.
 func (s *shard) checkReadReplicas(c *configuration) {
 	isNonVoting := func(id string) bool { return slices.Contains(s.report.config.NonVoting, NodeOf(id)) }
 	if i := slices.IndexFunc(c.voters, isNonVoting); i >= 0 {

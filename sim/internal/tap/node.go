@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// node is what a node has sent, and therefore must have stored.
+// node records what one replica has sent, and therefore must have stored.
 type node struct {
 	name            string
 	term            uint64            // highest term that it has sent
-	termBeforeStart uint64            // the same, before its last start
+	termBeforeStart uint64            // highest term that it had sent before its last start
 	repliedTerm     uint64            // highest term in a reply since its last start
 	votes           map[uint64]string // candidate that it voted for (possibly itself), by term
 	lastVoteTerm    uint64            // highest term in votes
@@ -19,7 +19,7 @@ type node struct {
 	commitIndex     uint64            // highest commit index that a leader sent to it
 	starts          int
 	wrongDisk       bool // its disk is empty or belongs to another node
-	removed         bool // its node has deleted it
+	removed         bool // its host has deleted the replica
 
 	// log has the entries that the node certainly has, by index.
 	log   map[uint64]heldEntry
@@ -29,7 +29,7 @@ type node struct {
 	previous func(index, term uint64) (uint64, bool)
 
 	pending []*request // requests to it without a reply, which it may be executing
-	orphans []*request // the same for connections that have ended
+	orphans []*request // like pending, but for connections that have ended
 }
 
 // heldEntry is an entry that a node has, and the term of the message with which it got the entry.
@@ -48,9 +48,10 @@ func newNode(name string, previous func(index, term uint64) (uint64, bool)) *nod
 	return &node{name: name, previous: previous, votes: map[uint64]string{}, candidateIn: map[uint64]bool{}, preVoteIn: map[uint64]bool{}, log: map[uint64]heldEntry{}}
 }
 
-// started is called at each start of the node. leads reports whether the node was leader in a term.
-// A candidate may lose its vote for itself in a crash, because it asks the others while it is still
-// storing this vote.
+// started is called at each start of the node. The argument leads reports whether the node was
+// leader in a term. started forgets a candidate's last vote for itself unless the candidate won,
+// because a candidate asks the others while it is still storing that vote, and may lose the vote in
+// a crash.
 func (n *node) started(leads func(term uint64) bool) {
 	n.starts++
 	if n.votes[n.lastVoteTerm] == n.name && !leads(n.lastVoteTerm) {
@@ -89,8 +90,8 @@ func (n *node) orphan(q *request) {
 	n.orphans = append(n.orphans, q)
 }
 
-// repliedWith is called when the node has replied with a term. Requests of lower terms are then
-// executed or refused.
+// repliedWith is called when the node has replied with a term. By then the node has either executed
+// each request of a lower term, or will refuse it.
 func (n *node) repliedWith(term uint64) {
 	if term <= n.repliedTerm {
 		return
@@ -122,8 +123,9 @@ func (n *node) mayTruncate(q *request) {
 // conflict is the first index at which the node has a different entry than the request, or 0.
 func (n *node) conflict(q *request) uint64 { return n.opposedAt(q, false) }
 
-// mayOppose is like conflict, but may return an earlier index at which the leader's entry is not
-// known. This happens if a leader was cut off and never sent its earlier entries.
+// mayOppose returns the first index from which the request may make the node delete entries, or 0.
+// It is like conflict, but also counts an index at which the node's entry is not known. That
+// happens if a leader was cut off and never sent its earlier entries.
 func (n *node) mayOppose(q *request) uint64 { return n.opposedAt(q, true) }
 
 func (n *node) opposedAt(q *request, unseen bool) uint64 {
@@ -136,7 +138,7 @@ func (n *node) opposedAt(q *request, unseen bool) uint64 {
 		}
 	case installSnapshot:
 		if h, ok := n.log[q.LastLogIndex]; n.last() >= q.LastLogIndex && (!ok || h.term != q.LastLogTerm) {
-			return q.LastLogIndex // the node deletes a log that does not fit to the snapshot
+			return q.LastLogIndex // the node deletes a log that does not match the snapshot
 		}
 	}
 	return 0
@@ -177,11 +179,11 @@ func (n *node) took(q *request) {
 	}
 }
 
-// longestGap limits how far at looks back.
+// longestGap limits how many entries the method at follows backwards from a known entry.
 const longestGap = 1000
 
-// at returns the term of the node's entry with this index, if it is known. It may follow from a
-// later entry, because equal entries have equal logs before them.
+// at returns the term of the node's entry at index, if it is known. The term can be derived from a
+// later entry, because two logs that share an entry also share all entries before it.
 func (n *node) at(index uint64) (term uint64, known bool) {
 	at, _ := slices.BinarySearch(n.order, index)
 	if at == len(n.order) || n.order[at] > index+longestGap {
@@ -205,7 +207,8 @@ func (n *node) truncate(from uint64) {
 	}
 }
 
-// hold records that the node has an entry since a message of the term since.
+// hold records that the node has the entry with the given index and term. since is the term of the
+// message from which the node got the entry.
 func (n *node) hold(index, term, since uint64) {
 	if h, ok := n.log[index]; ok {
 		if h.term == term {
@@ -226,8 +229,8 @@ func (n *node) last() uint64 {
 	return n.order[len(n.order)-1]
 }
 
-// certainIndexes lists, in ascending order, the entries that the node has even if all messages
-// arrive that are still on their way.
+// certainIndexes lists, in ascending order, the indexes of the entries that the node will keep even
+// if all requests still in flight arrive.
 func (n *node) certainIndexes() []uint64 {
 	order := n.order
 	for _, list := range [][]*request{n.pending, n.orphans} {

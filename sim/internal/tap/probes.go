@@ -1,6 +1,6 @@
 package tap
 
-// appendProbes counts what a message with entries or a commit index shows.
+// appendProbes counts the probes that a request with entries or a commit index reaches.
 func (s *shard) appendProbes(t *termState, q *request) {
 	to := s.known.node(q.to)
 	switch {
@@ -53,7 +53,7 @@ func (s *shard) lagProbes(t *termState) {
 	}
 }
 
-// refused counts why a follower said no.
+// refused counts the probe for the reason why a follower rejected a request.
 func (s *shard) refused(q *request, a *reply) {
 	switch {
 	case a.Term > q.Term:

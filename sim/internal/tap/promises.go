@@ -34,7 +34,8 @@ func (s *shard) audit(name string, image nodedisk.Image) {
 
 func (s *shard) auditVote(n *node, image nodedisk.Image) {
 	switch candidate := n.votes[n.lastVoteTerm]; {
-	// stored but not sent yet, or only half stored (hashicorp/raft#661)
+	// The disk has a vote that was stored but not sent yet, or that was only partly stored
+	// (hashicorp/raft#661).
 	case image.VoteTerm > n.lastVoteTerm:
 		if image.Vote == n.name && s.known.mayBeCandidate(n, image.VoteTerm) {
 			return // a candidate stores its own vote while it asks the others

@@ -6,11 +6,12 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// raftState is what the messages have shown of one Raft group. It reports nothing.
+// raftState is what the messages have revealed about one Raft group. It only keeps state; the type
+// shard reports the failures.
 type raftState struct {
 	nodes map[string]*node // by id of the replica
 
-	configurations []*configuration     // all that were sent; the first one is that of the start
+	configurations []*configuration     // all that were sent, preceded by the initial configuration
 	progress       map[string]*progress // by id of the replica
 
 	entries   map[uint64]map[uint64]*sentEntry // by index and term
@@ -41,8 +42,8 @@ type termState struct {
 	log          map[uint64]uint64 // terms of the entries that its leader sent, by index
 	acknowledged map[string]uint64 // by follower: the last index that it acknowledged
 	contacted    map[string]bool   // by follower: whether the leader has sent it something
-	starts       int               // of the leader's node, when the term began
-	replicated   uint64            // last index that a majority has, if the leader has synced it
+	starts       int               // how often the leader had been started when the term began
+	replicated   uint64            // last index that a majority has, assuming that the leader has synced it
 	synced       uint64            // last index that the leader is known to have synced
 	committed    uint64            // last index committed in this term
 	deposed      bool              // a later leader has sent something
@@ -64,8 +65,8 @@ func (s *raftState) majorityOfFollowers(t *termState) uint64 {
 	return s.majority(t)
 }
 
-// acknowledgedBy is the highest index that this number of voters has acknowledged in the term. The
-// leader counts too.
+// acknowledgedBy returns the highest index that need voters of c have acknowledged in the term. The
+// leader, if it is a voter, counts as having acknowledged everything.
 func (s *raftState) acknowledgedBy(t *termState, c *configuration, need int) uint64 {
 	var acks []uint64
 	for _, v := range c.voters {
@@ -84,17 +85,18 @@ func (s *raftState) acknowledgedBy(t *termState, c *configuration, need int) uin
 	return acks[need-1]
 }
 
-// mayHaveLeft reports whether a leader may know a later term. Then the entries in its messages may
-// already come from a later leader, see isNewerThanMessage.
+// mayHaveLeft reports whether the leader of term may already know of a later term. If so, the
+// entries in its messages may come from a later leader; see isNewerThanMessage.
 func (s *raftState) mayHaveLeft(leader string, term uint64) bool {
 	n := s.node(leader)
 	later := func(asked *request) bool { return asked.Term > term }
 	return n.repliedTerm > term || slices.ContainsFunc(n.pending, later) || slices.ContainsFunc(n.orphans, later)
 }
 
-// commitsAfterChange reports whether an entry is committed if the leader has removed a voter or
-// given a learner a vote, and not sent this change yet. Either makes a majority easier to reach
-// only if the number of voters was even.
+// commitsAfterChange reports whether the entry at index would be committed if the leader had
+// removed a voter or promoted a learner. The tap must allow for this, because a leader uses a new
+// configuration before it sends it. Either change makes a majority easier to reach only if the
+// number of voters was even.
 func (s *raftState) commitsAfterChange(t *termState, index uint64) bool {
 	members := s.configurationOf(t)
 	if len(members.voters)%2 == 1 {
@@ -109,8 +111,10 @@ func (s *raftState) commitsAfterChange(t *termState, index uint64) bool {
 	return index <= s.acknowledgedBy(t, members, members.quorum()-1)
 }
 
-// committedInEarlierTerm reports whether the leader may have committed an entry when it led before,
-// by a change of the voters just before it lost its leadership. It keeps its commit index then.
+// committedInEarlierTerm reports whether the leader of t may have committed the entry at index in
+// an earlier term in which it led, for example through a change of the voters just before it lost
+// its leadership. A node keeps its commit index when it steps down, so it may announce that index
+// now.
 func (s *raftState) committedInEarlierTerm(t *termState, index uint64) bool {
 	for _, old := range s.terms {
 		isOwnEntry := old.leader == t.leader && old.term < t.term && old.log[index] == old.term
@@ -136,9 +140,10 @@ func (s *raftState) recordProgress(q *request) {
 	}
 }
 
-// configurationsBefore lists the configurations that come before c in its log, the newest first. It
-// ends at an entry that was never sent. It follows the entries, because a leader may know earlier
-// than this package that a change is committed.
+// configurationsBefore lists the configurations that precede c in its log, newest first. The list
+// ends early at an entry that was never sent. The function follows the chain of entries instead of
+// using the committed log, because a leader may know that a change is committed before the tap
+// does.
 func (s *raftState) configurationsBefore(c *configuration) (list []*configuration) {
 	for index, term := c.index, c.term; index > 1; {
 		previous, known := s.previous(index, term)
@@ -166,8 +171,9 @@ func (s *raftState) wrongDisk(q *request) string {
 	return ""
 }
 
-// mayBeCandidate: a node asks for votes only after pre-votes, unless it is alone, has received
-// TimeoutNow, or calls the first election of its shard.
+// mayBeCandidate reports whether node n may have been a candidate in the term. A node asks for
+// votes only after it has asked for pre-votes, unless it is the only voter, has received
+// TimeoutNow, or starts the first election of its shard.
 func (s *raftState) mayBeCandidate(n *node, term uint64) bool {
 	const firstElection = 2
 	return term == firstElection || n.preVoteIn[term] || n.candidateIn[term] || n.gotTimeoutNow || slices.ContainsFunc(s.configurations, func(c *configuration) bool { return len(c.voters) == 1 })
@@ -198,15 +204,15 @@ func (s *raftState) previous(index, term uint64) (uint64, bool) {
 	return k.previous, true
 }
 
-// orphaned counts requests that were never answered.
+// orphaned records that the requests will never be answered, because their connection has ended.
 func (s *raftState) orphaned(list []*request) {
 	for _, q := range list {
 		s.node(q.to).orphan(q)
 	}
 }
 
-// voteWasSplit reports whether a node voted for another candidate than the later leader and itself.
-// This needs at least four nodes.
+// voteWasSplit reports whether any node voted in the term for a candidate other than itself and the
+// eventual leader. This needs at least four nodes.
 func (s *raftState) voteWasSplit(t *termState) bool {
 	for b := range s.votes {
 		if b.term == t.term && b.candidate != t.leader && b.candidate != b.voter {

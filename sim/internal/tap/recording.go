@@ -10,13 +10,14 @@ import (
 // Messages returns all messages that were sent, for the trace viewer of the run.
 func (t *Tap) Messages() []*traceviewer.Message { return t.report.messages }
 
-// underWay is a message that has not arrived.
+// underWay is a message that is still in flight.
 type underWay struct {
-	end     int64 // position of its end in the direction
+	end     int64 // offset of the message's end in the byte stream
 	message *traceviewer.Message
 }
 
-// record keeps the message in the next length bytes that are not decoded yet.
+// record saves message m for the trace viewer. The message occupies the first length bytes of the
+// data that is not decoded yet.
 func (c *connection) record(m traceviewer.Message, length int) {
 	d := &c.there
 	m.From, m.To = NodeOf(c.greeting.from), NodeOf(c.greeting.to)
@@ -61,8 +62,8 @@ func (q *request) recordedReply(r *reply) traceviewer.Message {
 	return m
 }
 
-// recordControl keeps the next frame of a control connection, if it belongs to a read. It returns
-// its length, or 0 if it is not complete.
+// recordControl saves the next frame of a control connection for the trace viewer, if the frame
+// belongs to a read. It returns the frame's length, or 0 if the frame is not complete.
 func (c *connection) recordControl(b []byte) int {
 	if len(b) < controlFrameBytes {
 		return 0
@@ -92,13 +93,14 @@ func (c *connection) recordControl(b []byte) int {
 // Call is a GET request of a client that was answered with status 200. Calls over TLS are not seen.
 type Call struct {
 	Target   string        // path and query
-	From, To timeline.Time // of the request, and of the last byte of the reply
+	From, To timeline.Time // when the request and the last byte of the reply were sent
 }
 
 // Calls lists the calls in the order of their replies.
 func (t *Tap) Calls() []*Call { return t.calls }
 
-// clientConnection carries one HTTP/1.1 request at a time. Each head begins a write of its own.
+// clientConnection is a client's connection, which carries one HTTP/1.1 request at a time. The tap
+// assumes that the header of each request and reply starts at the beginning of a write.
 type clientConnection struct {
 	call *Call
 	http *httpConnection // nil if nobody wants signals

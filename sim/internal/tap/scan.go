@@ -59,8 +59,9 @@ func (s *scanner) next(b []byte) (int, error) {
 	return 0, nil
 }
 
-// element describes the first element of b: its length, or 0 if b is too short, and the number of
-// values that belong to it.
+// element describes the first MessagePack element in b. It returns the element's size in bytes, or
+// 0 if b is too short, and the number of nested values that follow if the element is a map or an
+// array.
 func element(b []byte) (size, values uint64, err error) {
 	switch c := b[0]; {
 	case c <= 0x7f, c >= 0xe0, c == 0xc0, c == 0xc2, c == 0xc3:
@@ -82,7 +83,7 @@ func element(b []byte) (size, values uint64, err error) {
 	}
 }
 
-// sized is element for types whose length is in the bytes after the first one.
+// sized is like element, for the types whose length is encoded in the bytes after the first.
 func sized(b []byte) (size, values uint64, err error) {
 	c := b[0]
 	width := 4

@@ -96,7 +96,7 @@ func (s *shard) replied(c *connection, q *request, r *reply, problem string) {
 		return
 	}
 	s.checkRemoved(q.to, q)
-	if q.kind == requestPreVote { // its term is not that of the voter
+	if q.kind == requestPreVote { // the term in a pre-vote reply is not the voter's own term
 		s.preVoted(q, r)
 		return
 	}
@@ -121,8 +121,9 @@ func (s *shard) replied(c *connection, q *request, r *reply, problem string) {
 	n.mayTruncate(q)
 }
 
-// checkTerm checks that a node does not send a lower term than before its last start. Since the
-// start, its goroutines may send messages in another order.
+// checkTerm checks that a node does not send a lower term than it had sent before its last start.
+// It does not compare the messages since that start with each other, because the node's goroutines
+// may send them out of order.
 func (s *shard) checkTerm(name string, term uint64, in string) {
 	n := s.known.node(name)
 	if term < n.termBeforeStart {
@@ -135,8 +136,8 @@ func (s *shard) checkTerm(name string, term uint64, in string) {
 	n.term = max(n.term, term)
 }
 
-// firstVoters returns the replicas that a shard begins with. A shard that a split has made begins
-// with the voters that its parent had at that entry.
+// firstVoters returns the initial voters of a shard. A shard created by a split begins with the
+// voters that its parent had at the split entry.
 func (ss *shardSet) firstVoters(number wire.Shard) []string {
 	if voters, first := ss.report.config.Voters[number]; first {
 		return slices.Clone(voters)

@@ -9,17 +9,19 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Signal is something that the network shows of a protocol. Its Text is one of:
+// Signal is an event of a protocol that can be observed on the network. Its Text has one of these
+// forms:
 //
 //	raft sends entries              a Raft message, see Message.Sender
 //	proposed put, committed put     a command in a log entry, see commandNames
 //	request confirm, reply confirm  a control message: confirm or read-index
 //	request GET /v1/node            an HTTP request between nodes, with a space after the path
-//	reply GET /v1/node              the first bytes of its reply
-//	more request ..., more reply    later bytes of either
-//	client request ...              the same four for a client; with TLS without method and path
+//	reply GET /v1/node              the first bytes of the reply to that request
+//	more request ..., more reply    later bytes of the request or the reply
+//	client request ...              any of the HTTP forms, for a client's connection
 //
-// A request with a step of a transaction has the name of its command after the path.
+// If a client uses TLS, the method and the path are missing. For a request that carries a step of a
+// transaction, the name of its command follows the path.
 type Signal struct {
 	Text     string
 	Shard    int    // -1: not known
@@ -61,7 +63,8 @@ func commandsIn(data []byte) (names []string) {
 	return names
 }
 
-// commandsOf names what an entry does. A configuration must have been recorded just before.
+// commandsOf returns the names of the commands in entry e. If e is a configuration,
+// recordConfiguration must have been called for it immediately before.
 func (s *raftState) commandsOf(e *logEntry) []string {
 	if e.Type != configurationEntry {
 		return commandsIn(e.Data)
@@ -92,8 +95,8 @@ func (c *connection) signalControl(name string, isReply bool) {
 	}
 }
 
-// httpConnection follows the requests of an HTTP/1.1 connection. It relies on each request
-// beginning a write of its own, as those of net/http do.
+// httpConnection follows the requests of an HTTP/1.1 connection. It assumes that each request
+// starts at the beginning of a write, as the requests of net/http do.
 type httpConnection struct {
 	from, to string
 	isClient bool
@@ -104,7 +107,7 @@ type httpConnection struct {
 
 const transactionStep = "POST /v1/shard/transaction "
 
-// sentHTTP signals more bytes of a connection.
+// sentHTTP emits the signal for the bytes b that were sent on an HTTP connection.
 func (r *reporter) sentHTTP(c *httpConnection, back bool, b []byte) {
 	if c == nil {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Shards lists the numbers of all shards: the first ones, and those that a split has made and whose
-// replicas have sent something.
+// Shards lists the numbers of all shards: the initial shards, and the shards created by splits
+// whose replicas have sent something.
 func (t *Tap) Shards() []wire.Shard {
 	list := slices.Collect(maps.Keys(t.report.config.Voters))
 	for number := range t.shards.byNumber {
@@ -21,8 +21,9 @@ func (t *Tap) Shards() []wire.Shard {
 	return list
 }
 
-// firstState is the index of the state that a split gave to this shard, or 0. The replicas take it
-// from those of the parent until they have a snapshot.
+// firstState returns the log index of the state that this shard got from a split: 1, or 0 if the
+// shard was not created by a split. Until a replica has its own snapshot, it takes that state from
+// the parent shard's replica.
 func (s *shard) firstState() uint64 {
 	if _, first := s.report.config.Voters[s.number]; first {
 		return 0
@@ -30,16 +31,17 @@ func (s *shard) firstState() uint64 {
 	return 1
 }
 
-// splitInto returns the index of the committed entry that made a new shard of this one, or 0.
+// splitInto returns the index of the committed entry that split the shard with the given number off
+// this shard, or 0 if there is none.
 func (s *raftState) splitInto(number wire.Shard) (index uint64) {
 	for i, c := range s.committed {
 		sent := s.entries[i][c.term]
 		if sent == nil || sent.entry.Type != commandEntry || index > 0 && i > index {
-			continue // only the first one is executed
+			continue // of several entries for one split, only the first is executed
 		}
 		decoded, err := store.DecodeEntry(sent.entry.Data)
 		if err != nil {
-			continue // the commit log reports it
+			continue // the oracle "commit log" reports this error
 		}
 		if slices.ContainsFunc(decoded.Commands, func(c store.Command) bool {
 			return c.Kind == store.CommandSplit && c.Split.NewShard == number

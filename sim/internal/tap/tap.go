@@ -10,15 +10,17 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 )
 
-// Config of a Tap. Only Fail and Voters are needed.
+// Config configures a Tap. Only Fail and Voters are required.
 type Config struct {
 	// Fail is called for each error, with the name of the oracle and a description. A single bug
 	// can cause hundreds of calls.
 	Fail func(oracle, detail string)
-	// Voters lists the replicas that each of the first shards begins with: these have the names of
-	// their nodes. Later shards are made by splits, which the log of their parent shows.
+	// Voters lists the initial voters of each initial shard. The ids of these replicas are the
+	// names of their nodes. The tap derives the voters of a shard created by a split from the log
+	// of its parent.
 	Voters map[wire.Shard][]string
-	// PeerPort is the port of the Raft connections; all others are of clients. Default 7080.
+	// PeerPort is the port of the connections between nodes. Connections to any other port are
+	// those of clients. The default is 7080.
 	PeerPort int
 	// Replicas is how many voters each shard shall have at first; 0: three. See AllowVoters.
 	Replicas int
@@ -26,12 +28,15 @@ type Config struct {
 	NonVoting []string
 	// Message, if not nil, is called for each message when it is sent.
 	Message func(what Message, shard wire.Shard, from, to string)
-	// Signal, if not nil, is called while the bytes that show it are sent.
+	// Signal, if not nil, is called for each Signal at the moment when the bytes that reveal it are
+	// sent.
 	Signal func(Signal)
 	// Durable returns the part of a replica's directory that would survive a power loss now. It is
-	// slow, so it is called only for one in DurableEvery acknowledgements. nil: never.
+	// slow, so ordinarily only one in DurableEvery acknowledgements is checked with it. If Durable
+	// is nil, the tap never reads disks.
 	Durable func(shard wire.Shard, node string) (nodedisk.Image, error)
-	// DurableEvery: 1 checks each acknowledgement, 0 means the default of 256.
+	// DurableEvery is the sampling interval for Durable. 1 checks every acknowledgement, and 0
+	// means the default of 256.
 	DurableEvery int
 }
 
@@ -51,13 +56,13 @@ type reporter struct {
 	config       Config
 	decoder      *decoder
 	lostData     map[string]bool // nodes whose disk was ever damaged
-	fewestVoters int             // that a move must leave
+	fewestVoters int             // the minimum number of voters that a move must leave
 	failed       map[string]int
 	reached      map[string]int
 	acks         int           // number of acknowledgements so far
 	now          timeline.Time // time of the current message
 	messages     []*traceviewer.Message
-	current      *traceviewer.Message // the one that is being checked, or nil
+	current      *traceviewer.Message // the message that is being checked, or nil
 	explanation  explanation
 }
 
@@ -146,15 +151,15 @@ func (t *Tap) Started(shard wire.Shard, node string) {
 // Forget removes all promises of a node. Call it when a fault has destroyed durable data of the
 // node (an empty disk, an old copy, a sync without effect). The shard may then lose data.
 func (t *Tap) Forget(shard wire.Shard, node string) {
-	t.report.lostData[node] = true // for all shards: a later split hands the lost ids to a new one
+	t.report.lostData[node] = true // for all shards, because a later split copies the lost replica's id to the new shard
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
 		t.shards.get(shard).known.node(replica).forget()
 	}
 }
 
-// SetWrongDisk says whether the node's disk is empty or belongs to another node. The replicas that
-// it has had so far must not take part, because they do not know their promises. After an empty
-// disk it may get new ones.
+// SetWrongDisk tells the tap whether the node's disk is empty or belongs to another node. If so,
+// the replicas that the node has had so far must not take part in Raft, because they no longer know
+// their promises. A node with an empty disk may get new replicas.
 func (t *Tap) SetWrongDisk(shard wire.Shard, node string, wrong bool) {
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
 		t.shards.get(shard).known.node(replica).wrongDisk = wrong
@@ -169,7 +174,7 @@ func (t *Tap) Removed(shard wire.Shard, replica string) {
 
 // Audit checks that a disk has everything that the replica has promised, for example after a crash.
 func (t *Tap) Audit(shard wire.Shard, replica string, image nodedisk.Image) {
-	t.shards.get(shard).readLeaderDisks() // before a fault damages this one
+	t.shards.get(shard).readLeaderDisks() // do this now, because a fault may damage the disk next
 	t.shards.get(shard).audit(replica, image)
 }
 

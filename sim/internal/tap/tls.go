@@ -16,8 +16,8 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// Connections between nodes with a secret use TLS 1.3 (RFC 8446). The nodes log the keys, in the
-// format that Wireshark reads, too, so a Tap can decrypt the connections.
+// If the cluster has a secret, connections between nodes use TLS 1.3 (RFC 8446). The nodes log
+// their session keys in the format that Wireshark reads, so a Tap can decrypt the connections.
 const (
 	recordHead      = 5
 	recordHandshake = 22
@@ -34,7 +34,8 @@ const (
 // tlsKeys are the logged secrets, by label and client random.
 type tlsKeys map[[2]string][]byte
 
-// Key reads a line that a node has written. It returns false if the line is not about a key.
+// Key stores the TLS key in a line of a node's output. It returns false if the line is not a key
+// log line.
 func (t *Tap) Key(line string) bool {
 	label, rest, _ := strings.Cut(line, " ")
 	random, secret, _ := strings.Cut(rest, " ")
@@ -51,7 +52,7 @@ func (t *Tap) Key(line string) bool {
 // tlsConnection decrypts a connection.
 type tlsConnection struct {
 	keys        tlsKeys
-	random      string // of the client, in hexadecimal
+	random      string // the client random, in hexadecimal
 	suite       uint16
 	there, back tlsDirection
 }
@@ -62,12 +63,13 @@ type tlsDirection struct {
 	aead     cipher.AEAD // nil until the first key is known
 	iv       []byte
 	sequence uint64
-	records  []tlsRecord // that have not arrived completely
-	sent     tlsRecord   // ends of the last record
+	records  []tlsRecord // the records that have not arrived completely
+	sent     tlsRecord   // the end offsets of the last record sent
 	arrived  int64       // encrypted bytes
 }
 
-// tlsRecord has the position of the end of a record: encrypted, and in the decrypted stream.
+// tlsRecord holds the offset of a record's end, in the encrypted stream and in the decrypted
+// stream.
 type tlsRecord struct{ encrypted, plain int64 }
 
 // decrypt takes more bytes of one end, and returns the data in all records that are complete.
@@ -117,7 +119,8 @@ func (c *tlsConnection) readHello(back bool, message []byte) {
 	}
 }
 
-// open decrypts a record. Those of the handshake have another key: they are skipped.
+// open decrypts a record. It skips the records of the handshake, which are encrypted with another
+// key.
 func (c *tlsConnection) open(d *tlsDirection, label string, record []byte) ([]byte, error) {
 	if d.aead == nil {
 		secret := c.keys[[2]string{label, c.random}]
@@ -154,7 +157,8 @@ func (c *tlsConnection) open(d *tlsDirection, label string, record []byte) ([]by
 	return inner[:len(inner)-1], nil
 }
 
-// came returns how many decrypted bytes have arrived, after n encrypted ones more.
+// came records that n more encrypted bytes have arrived. It returns the offset in the decrypted
+// stream up to which records are now complete, or 0 if these bytes complete no record.
 func (d *tlsDirection) came(n int) (plain int64) {
 	d.arrived += int64(n)
 	for len(d.records) > 0 && d.records[0].encrypted <= d.arrived {

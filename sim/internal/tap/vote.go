@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// voteRequested: a node that asks for votes also votes for itself.
+// voteRequested handles a vote request. A node that asks for votes also votes for itself.
 func (s *shard) voteRequested(q *request) {
 	n := s.known.node(q.from)
 	n.candidateIn[q.Term] = true
@@ -85,7 +85,8 @@ func (s *shard) voted(q *request, a *reply) {
 		s.report.reach("vote granted to another than the term's leader")
 	}
 	s.vote(n, q.Term, q.from, q)
-	// A learner votes for every candidate (guard G9): no entry was committed with its help.
+	// A learner votes for every candidate, whatever its log (raftguard G9). That is safe because no
+	// entry was committed with the learner's help.
 	if mine := n.certainEnd(q.Term); !claim.upToDate(mine) && mine.index >= s.known.votesSince(n.name) {
 		s.report.explain([]proof{hasEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.report.isCurrent},
 			"%s voted for %s, whose log is older than its own: it ends at entry %d of term %d, not at entry %d of term %d",
@@ -128,7 +129,8 @@ func (s *shard) install(q *request) {
 	}
 }
 
-// Snapshot was sent completely. Compare State with the state after the entries up to Index.
+// Snapshot is a snapshot that was sent completely. State must equal the state after the log entries
+// up to Index.
 type Snapshot struct {
 	Index, Term uint64
 	State       *store.View

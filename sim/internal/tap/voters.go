@@ -9,13 +9,13 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// The members of a shard change one after the other. Each change is a log entry of hashicorp/raft's
-// type for configurations, and counts for a node as soon as the node has the entry.
+// The members of a shard change one at a time. Each change is a configuration entry in the Raft
+// log, and takes effect on a node as soon as the node has the entry, even before it is committed.
 
-// configurationEntry is the type of these entries.
+// configurationEntry is hashicorp/raft's type number for configuration entries.
 const configurationEntry = 5
 
-// configuration is one set of voters. Those of the start have index 0.
+// configuration is the membership of a shard. The initial configuration has index 0.
 type configuration struct {
 	index, term uint64 // of its entry
 	voters      []string
@@ -24,8 +24,8 @@ type configuration struct {
 
 func (c *configuration) quorum() int { return len(c.voters)/2 + 1 }
 
-// NodeOf is the node of a replica. The replicas that a shard begins with have the name of their
-// node as id, later ones have a random part behind it.
+// NodeOf returns the name of the node of a replica. A shard's initial replicas have their node's
+// name as id. The ids of later replicas add "~" and a random suffix.
 func NodeOf(replica string) string {
 	node, _, _ := strings.Cut(replica, "~")
 	return node
@@ -80,12 +80,13 @@ func (s *raftState) configurationOf(t *termState) *configuration {
 	return newest
 }
 
-// committedConfiguration is the newest one that is committed.
+// committedConfiguration returns the newest committed configuration.
 func (s *raftState) committedConfiguration() *configuration {
 	return s.committedConfigurationBefore(math.MaxUint64)
 }
 
-// committedConfigurationBefore is the newest committed one with a lower index.
+// committedConfigurationBefore returns the newest committed configuration whose index is below
+// index.
 func (s *raftState) committedConfigurationBefore(index uint64) *configuration {
 	newest := s.configurations[0]
 	for _, c := range s.configurations[1:] {
@@ -96,8 +97,8 @@ func (s *raftState) committedConfigurationBefore(index uint64) *configuration {
 	return newest
 }
 
-// votesSince is the index of the first entry that makes a replica a voter, also if it is not
-// committed; 0 for those that the shard began with.
+// votesSince returns the index of the first entry, committed or not, that makes the replica a
+// voter. It returns 0 for the shard's initial voters.
 func (s *raftState) votesSince(name string) uint64 {
 	since := uint64(math.MaxUint64)
 	for _, c := range s.configurations {
@@ -113,13 +114,15 @@ func (t *Tap) Voters(shard wire.Shard) []string {
 	return t.shards.get(shard).known.committedConfiguration().voters
 }
 
-// Learners lists the other members of that configuration.
+// Learners lists the non-voting members of the newest committed configuration.
 func (t *Tap) Learners(shard wire.Shard) []string {
 	return t.shards.get(shard).known.committedConfiguration().learners
 }
 
-// PossibleVoters lists the sets of voters that a replica of a shard may go by: the committed one,
-// later ones, and each of these with one of its learners, whose vote a leader may not have sent.
+// PossibleVoters lists the sets of voters that some replica of the shard may currently be using:
+// those of the committed configuration and of all later ones. It also lists each set extended by
+// one of its learners, because a leader may have promoted that learner without having sent the
+// change yet.
 func (t *Tap) PossibleVoters(shard wire.Shard) (sets [][]string) {
 	s := t.shards.get(shard)
 	committed := s.known.committedConfiguration()
@@ -137,9 +140,10 @@ func (t *Tap) PossibleVoters(shard wire.Shard) (sets [][]string) {
 	return sets
 }
 
-// hasElected reports whether the votes for a candidate are a majority. It is not known which
-// configuration the candidate had, so each one counts. An earlier leader may also go by a change
-// that it has not sent, for which it needs one vote less: see commitsAfterChange.
+// hasElected reports whether a candidate has the votes of a majority in the term. The tap does not
+// know which configuration the candidate used, so a majority of any configuration is enough. A
+// former leader may also be using a change that it has never sent, with which it needs one vote
+// fewer; see commitsAfterChange.
 func (s *raftState) hasElected(candidate string, term uint64) bool {
 	hasLed := false
 	for _, t := range s.terms {

@@ -15,7 +15,7 @@ func (t Time) Add(d time.Duration) Time { return t + Time(d) }
 // Sub returns the time from u to t.
 func (t Time) Sub(u Time) time.Duration { return time.Duration(t - u) }
 
-// Timeline is not safe for concurrent use.
+// Timeline is a queue of events ordered by simulated time. It is not safe for concurrent use.
 type Timeline struct {
 	now    Time
 	pushed uint64
@@ -50,8 +50,8 @@ func (t *Timeline) After(d time.Duration, f func()) *Event { return t.At(t.now.A
 // Elapsed is Now as the time since the start of the run.
 func (t *Timeline) Elapsed() time.Duration { return time.Duration(t.now) }
 
-// Repeat calls do again and again, with a pause before each call, until stop is called. A pause is
-// at least a millisecond, so that the simulated time goes on.
+// Repeat calls do repeatedly, with a pause before each call, until stop is called. Each pause is at
+// least a millisecond, so that simulated time always advances.
 func (t *Timeline) Repeat(pause func() time.Duration, do func()) (stop func()) {
 	stopped := false
 	var next func()

@@ -6,9 +6,8 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// Clock has the two clocks of a VM. The monotonic clock runs at its own speed. The wall clock
-// also has an offset, which can change suddenly. The clocks keep running while the VM is down,
-// but the monotonic clock starts again at 0 after a crash.
+// Clock has the two clocks of a VM. The monotonic clock runs at its own speed. The wall clock also
+// has an offset, which can change suddenly. Both clocks keep running while the VM is down.
 type Clock struct {
 	since  timeline.Time // simulated time at which the clock showed base
 	base   float64       // nanoseconds
@@ -16,7 +15,8 @@ type Clock struct {
 	offset time.Duration // of the wall clock
 	grain  int64         // nanoseconds between two different readings; 0: 1
 	floor  int64         // lowest value that the monotonic clock may still show
-	// Latest time at which the clock was read. A running VM is ahead of the timeline.
+	// read is the latest time at which the clock was read. It can be later than the timeline's
+	// time, because a running VM is ahead of the timeline.
 	read timeline.Time
 }
 
@@ -26,8 +26,8 @@ const epoch = 1_767_225_600_000_000_000
 // NewClock returns a correct clock.
 func NewClock() *Clock { return &Clock{rate: 1} }
 
-// Monotonic is the value of the monotonic clock at a simulated time, in nanoseconds. It is at least
-// 1, because Go takes 0 for a missing clock.
+// Monotonic returns the value of the monotonic clock at a simulated time, in nanoseconds. It is at
+// least 1, because Go's runtime treats 0 as a missing clock.
 func (c *Clock) Monotonic(at timeline.Time) int64 {
 	c.read = max(c.read, at)
 	reading := c.exact(at)
@@ -37,7 +37,7 @@ func (c *Clock) Monotonic(at timeline.Time) int64 {
 	return max(c.floor, reading)
 }
 
-// exact ignores SetGrain.
+// exact returns the value of the monotonic clock without the rounding that SetGrain adds.
 func (c *Clock) exact(at timeline.Time) int64 {
 	return int64(c.base+float64(at.Sub(c.since))*c.rate) + 1
 }
@@ -71,7 +71,8 @@ func (c *Clock) SetRate(at timeline.Time, rate float64) {
 // Jump moves the wall clock forward, or back if d is negative.
 func (c *Clock) Jump(d time.Duration) { c.offset += d }
 
-// Offset is the difference between the wall clock and the correct one, apart from the speed.
+// Offset returns how far the wall clock has been moved by Jump. It does not include the error that
+// results from a wrong rate.
 func (c *Clock) Offset() time.Duration { return c.offset }
 
 // Rate is the current speed; 1 is correct.

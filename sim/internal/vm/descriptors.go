@@ -10,7 +10,7 @@ import (
 type kernel struct {
 	config Config
 	fds    descriptors
-	now    timeline.Time // of the current call
+	now    timeline.Time // the time of the current call
 	detail uint64        // additional information about the current call for the trace
 }
 

@@ -52,8 +52,8 @@ func Imports() (list []Import) {
 }
 
 // Call runs a system call. The stack has the arguments; the result, if any, is written to stack[0].
-// The call may stop the VM for a while, so that the rest of the simulation goes on. It panics
-// when the program must end.
+// The call may suspend the VM for a while, so that the rest of the simulation can continue. It
+// panics when the program must end.
 func (m *Machine) Call(number uint32, stack []uint64, memory Memory) {
 	f := &m.functions[number]
 	m.memory = memory
@@ -80,7 +80,8 @@ func (m *Machine) Call(number uint32, stack []uint64, memory Memory) {
 	}
 }
 
-// Memory is the memory of a program at one moment. When the program goes on, the memory may move.
+// Memory is the memory of a program at one moment. It is valid only until the program continues,
+// because the memory may then move.
 type Memory []byte
 
 // Read returns n bytes at an address, without copying them, or false if the address is invalid.

@@ -179,8 +179,8 @@ func (k *kernel) rename(mem Memory, a []uint64) uint64 {
 	return uint64(k.config.Disk.Rename(from, to))
 }
 
-// readdir: (fd, buffer, bytes, cookie, result). If the buffer is too small, the last entry is cut
-// off, as WASI requires.
+// readdir implements fd_readdir(fd, buffer, bytes, cookie, result). If the buffer is too small, the
+// last entry is truncated, as WASI requires.
 func (k *kernel) readdir(mem Memory, a []uint64) uint64 {
 	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {

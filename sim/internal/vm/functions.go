@@ -13,7 +13,7 @@ type function struct {
 	params, results string
 	cost            time.Duration // CPU time of a call, roughly that of a real kernel
 	call            func(m *Machine, mem Memory, a []uint64) uint64
-	io              func(k *kernel, mem Memory, a []uint64) uint64 // in place of call
+	io              func(k *kernel, mem Memory, a []uint64) uint64 // used instead of call, for files and sockets
 	number          uint32
 	unobserved      bool // no fault hits it, and it is not in the trace
 }
@@ -136,9 +136,9 @@ func (m *Machine) pick(_ Memory, a []uint64) uint64 {
 	return uint64(x)
 }
 
-// Unfair makes the scheduler prefer the goroutines that became ready last (newest), so that the
-// others wait for long, or else the one that became ready first. chance is the share of choices
-// that are unfair; 0 ends this.
+// Unfair makes the goroutine scheduler unfair. If newest is set, it prefers the goroutine that
+// became ready last, so that others wait for a long time. Otherwise it prefers the goroutine that
+// became ready first. chance is the fraction of choices that are unfair; 0 turns this off.
 func (m *Machine) Unfair(newest bool, chance float64) { m.newest, m.unfairness = newest, chance }
 
 // Preferred counts the choices that Unfair changed.
@@ -165,7 +165,8 @@ func (m *Machine) unfair(n, fair uint32) uint32 {
 // clock.
 func (m *Machine) Signal(number int) { m.signal = uint32(number) }
 
-// takeSignal: () -> the last signal that was sent since the last call, or 0.
+// takeSignal implements the system call "signal". It returns the latest signal that was sent since
+// its previous call, or 0.
 func (m *Machine) takeSignal(Memory, []uint64) uint64 {
 	s := m.signal
 	m.signal = 0

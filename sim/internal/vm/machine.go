@@ -32,14 +32,15 @@ type Config struct {
 
 	// Output gets what the program writes to standard output (fd 1) and standard error (fd 2).
 	Output func(fd int, p []byte)
-	// Exited is called when the program ends by itself. err is nil if the exit code is 0.
+	// Exited is called when the program ends without being killed. err is nil if the program exited
+	// normally, whatever its exit code.
 	Exited func(code int, err error)
 	// DiskDelay returns how long a sync, read or write takes. Only the calling goroutine waits. nil
 	// means no time.
 	DiskDelay func(kind disk.Kind, path string, bytes int) time.Duration
 	// Called, if set, is called at each system call.
 	Called func(function string)
-	// MemoryHash, if set, gets every byte of the memory when the program ends by itself.
+	// MemoryHash, if set, gets every byte of the memory when the program exits normally.
 	MemoryHash hash.Hash
 	// Counters, if set, gets the counters of the program when it exits or is killed.
 	Counters Counters
@@ -91,8 +92,8 @@ var (
 	errBusy   = fmt.Errorf("busy loop: %d system calls without waiting", maxBusyCalls)
 )
 
-// maxBusyCalls ends a program that never waits. A loop that only reads the clock would otherwise
-// take hours of real time for a simulated minute.
+// maxBusyCalls is the number of system calls without a wait after which a program is ended. A loop
+// that only reads the clock would otherwise take hours of real time for one simulated minute.
 const maxBusyCalls = 2_000_000
 
 // slice is the CPU time that a VM can use before others get their turn.
@@ -186,7 +187,7 @@ func (m *Machine) park() {
 	}
 }
 
-// Wake makes a waiting VM check whether it can go on.
+// Wake makes a waiting VM check whether it can continue.
 func (m *Machine) Wake() {
 	if m.ended || m.paused || !m.parked || m.due != nil || !m.anyReady() {
 		return
@@ -222,14 +223,15 @@ func (m *Machine) Resume() {
 	}
 }
 
-// Halt makes a running VM stop after the next system call, so that other events can happen
-// before it goes on.
+// Halt makes a running VM yield at the start of its next system call, so that other events can
+// happen before it continues.
 func (m *Machine) Halt() { m.halt = true }
 
 // SetSlowness multiplies the CPU time of system calls by a factor.
 func (m *Machine) SetSlowness(factor float64) { m.slowness = factor }
 
-// SetLateness delays the timers of the VM. late returns the delay of each one; nil ends this.
+// SetLateness delays the timers of the VM. late is called for each timer and returns its delay. nil
+// turns the delays off.
 func (m *Machine) SetLateness(late func() time.Duration) { m.late = late }
 
 // Paused reports whether the VM is stopped by Pause.

@@ -9,8 +9,9 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// mapped is memory straight from the kernel: it comes zeroed and lazily, so that a VM with a
-// large limit costs only the pages that it touches, and it goes back at once when the VM ends.
+// mapped is memory from an anonymous mapping. The kernel provides zeroed pages on demand, so a VM
+// with a large limit costs only the pages that it touches, and the memory is released as soon as
+// the VM ends.
 type mapped struct{ all []byte }
 
 func allocate(_, limit uint64) experimental.LinearMemory {

@@ -5,18 +5,18 @@ import (
 	"math/rand/v2"
 )
 
-// pickPolicy decides how the scheduler chooses goroutines for a while when no fault makes it
-// unfair. If all choices were fair, it would hardly ever happen that one goroutine runs ten steps
-// before another one runs its first. Some bugs need this. The idea is similar to probabilistic
-// concurrency testing (Burckhardt et al., ASPLOS 2010), which changes the priorities of threads at
-// random.
+// pickPolicy biases the choice of the next goroutine while no fault makes the scheduler unfair. The
+// bias changes at random from time to time. With purely uniform choices, one goroutine would hardly
+// ever run ten steps before another runs its first, but some bugs need that. The idea is similar to
+// probabilistic concurrency testing (Burckhardt et al., ASPLOS 2010), which changes the priorities
+// of threads at random.
 type pickPolicy struct {
 	left   uint32  // choices until the next policy
 	chance float64 // chance that a choice is unfair
-	newest bool    // unfair choices: the last one that became ready, or else the first
+	newest bool    // an unfair choice takes the goroutine that became ready last, instead of the first
 }
 
-// A policy lasts for 16 to 1,024 choices. Short ones are as frequent as long ones.
+// A policy lasts for 16 to 1,024 choices, with a log-uniform distribution.
 const minPolicyPicks, maxPolicyPicks = 16, 1024
 
 func (d *pickPolicy) pick(draw *rand.Rand, n, fair uint32) uint32 {

@@ -29,8 +29,8 @@ const (
 	invalid           = 28 // EINVAL
 )
 
-// poll waits until a descriptor is ready or the time is over: (subscriptions, events, count,
-// result).
+// poll implements poll_oneoff(subscriptions, events, count, result). It waits until a descriptor is
+// ready or the timeout expires.
 func (m *Machine) poll(mem Memory, a []uint64) uint64 {
 	in, ok := mem.Read(u32(a[0]), u32(a[2])*subscriptionBytes)
 	if !ok {
@@ -128,8 +128,8 @@ func (m *Machine) ready(s subscription) bool {
 	return d == nil || s.kind == pollRead && d.readable() || s.kind == pollWrite && d.writable()
 }
 
-// events writes the events that have occurred to out. If there are none, the time is over, and it
-// writes that.
+// events writes the events that have occurred to out, and returns their number. If no descriptor is
+// ready, it writes a timeout event.
 func (m *Machine) events(out []byte, clockUser uint64) (n uint32) {
 	put := func(user uint64, kind byte, errno uint16) {
 		b := out[n*eventBytes:]

@@ -161,12 +161,13 @@ func (k *kernel) sync(_ Memory, a []uint64) uint64 {
 	return uint64(d.file.Sync())
 }
 
-// While a goroutine waits for the disk, the others must go on. A slow system call would stop all of
-// them. Instead, the simulator tells the program how long the call takes; the changed runtime (see
-// package build) lets the goroutine sleep for this time and then repeats the call.
+// While one goroutine waits for the disk, the other goroutines must continue, but a blocking system
+// call would stop all of them. So the simulator only tells the program how long the call takes. The
+// modified runtime (see package build) puts the goroutine to sleep for that time and then repeats
+// the call.
 
-// syncBegin begins a sync: (fd) -> nanoseconds to wait, by the VM's clock, before calling
-// fd_sync.
+// syncBegin implements sync_begin(fd). It returns how many nanoseconds, by the VM's clock, the
+// program must wait before it calls fd_sync.
 func (k *kernel) syncBegin(_ Memory, a []uint64) uint64 {
 	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {
@@ -188,14 +189,16 @@ func (k *kernel) diskDelay(f *disk.File, kind disk.Kind, bytes int) time.Duratio
 	return time.Duration(float64(wait) * k.config.Clock.Rate())
 }
 
-// waited is added to the descriptor of a read or write that has already waited.
+// waited is a bit that the program sets in the descriptor argument when it repeats a read or write
+// after waiting.
 const waited = 1 << 30
 
-// busy is the error (EBUSY) that tells the program to wait. The number of microseconds is returned
-// in place of the number of bytes. No other call returns this error.
+// busy is the error (EBUSY) that tells the program to wait. The call then returns the number of
+// microseconds to wait instead of the number of bytes. The error is used for nothing else.
 const busy = 10
 
-// descriptor splits the descriptor argument of a read or write.
+// descriptor splits the descriptor argument of a read or write into the descriptor and the bit
+// waited.
 func (k *kernel) descriptor(a uint64) (d *descriptor, hasWaited bool) {
 	return k.fds.get(u32(a) &^ waited), u32(a)&waited != 0
 }

@@ -9,10 +9,12 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// negative is how the functions of kvorum_network return errors.
+// negative encodes an error as a negative number, which is how the functions of kvorum_network
+// return errors.
 func negative(e vnet.Errno) uint64 { return uint64(uint32(-int32(e))) }
 
-// listen: (address, length, bound) -> descriptor.
+// listen implements socket_listen(address, length, bound). It writes the port number to bound and
+// returns a descriptor.
 func (k *kernel) listen(mem Memory, a []uint64) uint64 {
 	address, ok := mem.Read(u32(a[0]), u32(a[1]))
 	if !ok {
@@ -31,8 +33,8 @@ func (k *kernel) listen(mem Memory, a []uint64) uint64 {
 	return uint64(k.fds.add(descriptor{listener: l}))
 }
 
-// dial: (address, length) -> descriptor. It becomes writable when the connection has succeeded or
-// failed.
+// dial implements socket_dial(address, length). It returns a descriptor that becomes writable when
+// the connection has succeeded or failed.
 func (k *kernel) dial(mem Memory, a []uint64) uint64 {
 	address, ok := mem.Read(u32(a[0]), u32(a[1]))
 	if !ok {
@@ -46,7 +48,8 @@ func (k *kernel) dial(mem Memory, a []uint64) uint64 {
 	return uint64(k.fds.add(descriptor{dialing: d}))
 }
 
-// connected: (descriptor) -> 0 if connected, EAGAIN while the result is open, or the error.
+// connected implements socket_connected(descriptor). It returns 0 if the connection is established,
+// EAGAIN if it is still being opened, and the error otherwise.
 func (k *kernel) connected(_ Memory, a []uint64) uint64 {
 	d := k.fds.get(u32(a[0]))
 	switch {
@@ -65,7 +68,7 @@ func (k *kernel) connected(_ Memory, a []uint64) uint64 {
 	return 0
 }
 
-// accept: (listener, flags, result).
+// accept implements sock_accept(listener, flags, result).
 func (k *kernel) accept(mem Memory, a []uint64) uint64 {
 	d := k.fds.get(u32(a[0]))
 	if d == nil || d.listener == nil {
@@ -79,7 +82,7 @@ func (k *kernel) accept(mem Memory, a []uint64) uint64 {
 	return 0
 }
 
-// shutdown: (socket, how).
+// shutdown implements sock_shutdown(socket, how).
 func (k *kernel) shutdown(_ Memory, a []uint64) uint64 {
 	d := k.fds.get(u32(a[0]))
 	if d == nil || d.end == nil {

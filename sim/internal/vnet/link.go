@@ -26,7 +26,7 @@ type Link struct {
 	from, to   *Host
 	conditions Conditions
 	draw       *rand.Rand
-	freeAt     timeline.Time // when the last packet has been sent (with Bandwidth)
+	freeAt     timeline.Time // with a Bandwidth limit: when the link finishes sending the last packet
 	clogged    []*stream     // streams that wait for the end of Clogged
 	// Carried counts packets and bytes that were sent, and packets that were lost by Loss or Cut,
 	// delayed by TailDelay, held by Clogged, or waited for earlier ones because of Bandwidth.
@@ -36,8 +36,8 @@ type Link struct {
 	onCut    func()
 }
 
-// Retransmission as in TCP. The longest waits are shorter, so that a connection can time out within
-// a run.
+// Lost packets are retransmitted with exponential backoff, as in TCP. The longest wait is shorter
+// than TCP's, so that a connection can time out within a run.
 const (
 	firstRetransmit = 200 * time.Millisecond
 	lastRetransmit  = 5 * time.Second
@@ -77,7 +77,7 @@ func (l *Link) passes() bool {
 	return true
 }
 
-// Conditions are the current ones.
+// Conditions returns the current conditions of the link.
 func (l *Link) Conditions() Conditions { return l.conditions }
 
 // Set changes the conditions. They also apply to packets that were already sent.
@@ -93,8 +93,9 @@ func (l *Link) Set(c Conditions) {
 	}
 }
 
-// CutAfter resets all connections of the link after so many more bytes, possibly in the middle of a
-// message, and then calls then. A negative number cancels this.
+// CutAfter resets all connections of the link once the given number of further bytes has arrived,
+// possibly in the middle of a message. It then calls the function then. A negative number cancels
+// this.
 func (l *Link) CutAfter(bytes int64, then func()) { l.cutAfter, l.onCut = bytes, then }
 
 // takeBytes counts the bytes of a packet for CutAfter, and returns how many of them still arrive.
@@ -139,9 +140,9 @@ func (n *Network) reset(a, b *Host) (ended int) {
 // more, and neither side gets an error. New connections work. A NAT or a firewall behaves like this
 // when it forgets connections. The result is the number of silent connections.
 //
-// They stay silent until the end of the run. A real kernel also gives up, but by default only after
-// about 15 minutes. If the simulated kernel ended the connection after GiveUpAfter, nobody would
-// notice if kvorum did not do it.
+// The connections stay silent until the end of the run. A real kernel would eventually give up, but
+// by default only after about 15 minutes. If the simulated kernel ended them after GiveUpAfter, the
+// simulation would not notice if kvorum failed to detect dead connections itself.
 func (n *Network) Forget(a, b *Host, chance float64, draw *rand.Rand) (forgotten int) {
 	for _, e := range a.sortedEnds() {
 		if e.peerHost == b && e.broken == 0 && !e.out.forgotten && draw.Float64() < chance {
@@ -203,9 +204,9 @@ type Held struct {
 	over     bool
 }
 
-// Release delivers all waiting packets at once and returns their number. This includes data of
-// connections that one side has given up meanwhile, so a message may arrive that its sender no
-// longer expects an answer to.
+// Release delivers all waiting packets at once and returns their number. This includes the data of
+// connections that one side has closed meanwhile, so a message may arrive although its sender no
+// longer waits for an answer.
 func (h *Held) Release() (waited int) {
 	if h.over {
 		return 0
@@ -222,15 +223,16 @@ func (h *Held) Release() (waited int) {
 
 // Fate is what happens to the bytes of one write, apart from the conditions of its link.
 type Fate struct {
-	// Delay holds them back, and with them all later bytes in the same direction. They arrive even
-	// if the sender closes the connection meanwhile, and the receiver has time to act on them.
+	// Delay holds back the bytes, and with them all later bytes in the same direction. They arrive
+	// even if the sender closes the connection meanwhile, and the receiver has time to act on them.
 	Delay time.Duration
-	// Reset ends the connection at both sides when the share Delivered of the bytes, from 0 to 1,
-	// has arrived.
+	// Reset ends the connection on both sides after a fraction of the bytes has arrived. Delivered
+	// is that fraction, from 0 to 1.
 	Reset     bool
 	Delivered float64
 }
 
-// endAfterDelay is the least time between delayed bytes and the end of their stream. A server that
-// sees both at once mostly cancels the request.
+// endAfterDelay is the minimum time between the arrival of delayed bytes and the end of their
+// stream. If a server received both at once, it would usually cancel the request instead of
+// executing it.
 const endAfterDelay = 100 * time.Millisecond

@@ -72,7 +72,7 @@ type Dialing struct {
 	near  *End
 }
 
-// Done returns the connection or the error, or EAGAIN while the result is open.
+// Done returns the connection or the error, or EAGAIN if the connection is still being opened.
 func (d *Dialing) Done() (*End, Errno) {
 	if !d.done {
 		return nil, EAGAIN
@@ -156,7 +156,8 @@ func (h *Host) finished(d *Dialing) {
 	h.dialings = slices.DeleteFunc(h.dialings, func(other *Dialing) bool { return other == d })
 }
 
-// answerWithRetries is answer for a packet that the other side repeats until it gets an answer.
+// answerWithRetries is like answer, but a lost packet is retransmitted until it arrives or the
+// connection times out.
 func (n *Network) answerWithRetries(e *End, f func()) {
 	back, from, wait := n.Link(e.peerHost, e.host), n.timeline.Now(), firstRetransmit
 	var try func()
@@ -176,7 +177,8 @@ func (n *Network) answerWithRetries(e *End, f func()) {
 	n.timeline.At(back.arrival(from, 64), try)
 }
 
-// answer calls f when a single packet from the peer has arrived at e's host, if it is not lost.
+// answer sends a single packet from the peer's host to e's host, and calls f if it arrives. A lost
+// packet is not retransmitted.
 func (n *Network) answer(e *End, f func()) {
 	back := n.Link(e.peerHost, e.host)
 	n.timeline.At(back.arrival(n.timeline.Now(), 64), func() {

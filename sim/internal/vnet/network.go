@@ -11,14 +11,14 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// Network is not safe for concurrent use.
+// Network is a set of hosts and the links between them. It is not safe for concurrent use.
 type Network struct {
 	// Tap, if set, sees everything that is sent, even if it is lost later.
 	Tap Tap
 	// Fate, if set, is called for each write, after Tap has seen it.
 	Fate func() Fate
-	// Window is the maximum number of bytes of a stream that are sent but not yet read. More must
-	// wait.
+	// Window is the maximum number of bytes of a stream that are sent but not yet read. Further
+	// writes must wait.
 	Window int
 	// GiveUpAfter is the time after which a connection breaks if its packets do not arrive (but see
 	// Forget).
@@ -99,7 +99,7 @@ func (n *Network) Link(a, b *Host) *Link {
 // Reset ends all connections between a and b and returns their number.
 func (n *Network) Reset(a, b *Host) (ended int) { return n.reset(a, b) + n.reset(b, a) }
 
-// Program runs on a host. A host can have several, as that of the clients does.
+// Program is a process that runs on a host. A host can run several; the host of the clients does.
 type Program interface {
 	// Wake is called when something has become ready that the program may be waiting for.
 	Wake()
@@ -107,7 +107,8 @@ type Program interface {
 	Running() bool
 }
 
-// Attach has the host wake a program, until that ends.
+// Attach registers a program with the host. Until the program ends, the host wakes it whenever a
+// socket may have become ready.
 func (h *Host) Attach(p Program) {
 	h.programs = append(slices.DeleteFunc(h.programs, func(p Program) bool { return !p.Running() }), p)
 }
@@ -118,8 +119,8 @@ func (h *Host) wake() {
 	}
 }
 
-// Crash ends the program. With power, the kernel ends too, so the other hosts notice nothing until
-// this one has started again.
+// Crash closes all sockets of the host, as when its program ends. If power is set, the kernel stops
+// too, so no resets are sent and other hosts notice nothing until this host has started again.
 func (h *Host) Crash(power bool) {
 	for _, port := range slices.Sorted(maps.Keys(h.listeners)) {
 		h.listeners[port].close(power)

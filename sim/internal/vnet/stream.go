@@ -30,7 +30,7 @@ type stream struct {
 	bytes       int // number of bytes in the queue
 	event       *timeline.Event
 	wait        time.Duration // time before the next retransmission; 0: no packet was lost
-	failing     timeline.Time // when the first packet was lost for the first time
+	failing     timeline.Time // when the packet at the head of the queue was first lost
 	dialing     *Dialing
 	earliestEnd timeline.Time // see endAfterDelay
 	forgotten   bool          // see Network.Forget
@@ -268,7 +268,7 @@ func (s *stream) giveUp() {
 	s.drop()
 }
 
-// deliver passes p to the other side, and reports whether the stream goes on.
+// deliver passes p to the other side, and reports whether the stream is still open.
 func (s *stream) deliver(p packet, now timeline.Time) bool {
 	if p.open != nil {
 		p.open()

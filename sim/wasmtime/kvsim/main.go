@@ -9,9 +9,10 @@ import (
 )
 
 func main() {
-	// A simulation runs in C most of the time, which Go's scheduler takes for waiting: with no more
-	// CPUs than simulations it gives each CPU to another thread every few microseconds.
-	// Two to spare make a campaign a third faster.
+	// A simulation spends most of its time in C, which Go's scheduler treats like a blocking system
+	// call. If GOMAXPROCS is no larger than the number of simulations, the scheduler hands each
+	// processor to another thread every few microseconds. Two spare processors make a campaign a
+	// third faster.
 	runtime.GOMAXPROCS(runtime.NumCPU() + 2)
 	kvsim.Main(wasmtime.New)
 }

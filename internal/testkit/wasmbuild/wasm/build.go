@@ -16,7 +16,7 @@ import (
 )
 
 // Build compiles the main package (a path as for go build, such as ./cmd/kvorum) to the file
-// output. When nothing has changed since the last time it costs what an idle go build does.
+// output. If nothing has changed since the last build, it is as fast as a cached go build.
 func Build(ctx context.Context, config Config, pkg, output string) error {
 	output, err := filepath.Abs(output)
 	if err != nil {
@@ -30,8 +30,8 @@ func Vet(ctx context.Context, config Config, packages ...string) error {
 	return run(ctx, config, "vet", packages...)
 }
 
-// Files lists what packages, and all that they import, are built from: each file as its package's
-// import path, a slash, and its path in the package.
+// Files lists the source files of the packages and all their dependencies. Each file is named by
+// its package's import path, a slash, and its path within the package.
 func Files(ctx context.Context, config Config, packages ...string) (map[string]bool, error) {
 	cmd, err := command(ctx, config, "list", append([]string{"-deps", "-json=ImportPath,GoFiles,SFiles,HFiles,EmbedFiles"}, packages...)...)
 	if err != nil {
@@ -68,7 +68,8 @@ func run(ctx context.Context, config Config, verb string, args ...string) error 
 	return nil
 }
 
-// command is a go command that sees what the config changes.
+// command returns a go command for wasip1 that uses the patches, replacements and overlay of
+// config.
 func command(ctx context.Context, config Config, verb string, args ...string) (*exec.Cmd, error) {
 	c, err := config.withDefaults()
 	if err != nil {
@@ -87,7 +88,8 @@ func command(ctx context.Context, config Config, verb string, args ...string) (*
 	return cmd, nil
 }
 
-// flags prepares all that the flags name.
+// flags writes the go.mod copy and the overlay file, and returns the flags that make the go command
+// use them.
 func (c Config) flags(ctx context.Context, replaces map[string]string) ([]string, error) {
 	maps.Copy(replaces, c.Replaces)
 	modfile, err := c.writeModfile(ctx, replaces)
@@ -109,8 +111,8 @@ func (c Config) flags(ctx context.Context, replaces map[string]string) ([]string
 	return append(flags, "-overlay="+overlay), nil
 }
 
-// writeModfile writes a copy of go.mod with the replace lines, and of go.sum beside it, unless they
-// are there.
+// writeModfile writes a copy of go.mod with the replace lines, and a copy of go.sum beside it,
+// unless they already exist. It returns the path of the go.mod copy.
 func (c Config) writeModfile(ctx context.Context, replaces map[string]string) (string, error) {
 	mod, err := os.ReadFile(filepath.Join(c.Root, "go.mod"))
 	if err != nil {
@@ -143,7 +145,7 @@ func (c Config) writeModfile(ctx context.Context, replaces map[string]string) (s
 	if _, err := goCommand(ctx, c.Root, append(args, draft.Name())...).Output(); err != nil {
 		return "", fmt.Errorf("add replace lines: %w", withStderr(err))
 	}
-	// last: its presence says that all is there
+	// Rename the .mod file last, because its existence means that both files are complete.
 	return base + ".mod", os.Rename(draft.Name(), base+".mod")
 }
 
@@ -160,12 +162,13 @@ func errorsFirst(errs ...error) error {
 // default.
 type Config struct {
 	Root string // directory of the module's go.mod
-	// where copies go; default: kvorum/wasmbuild in the user's cache directory. May be shared by
-	// builds at one time
+	// Work is the directory for patched copies. Concurrent builds may share it. The default is
+	// kvorum/wasmbuild in the user's cache directory.
 	Work     string
-	Patches  []Patch           // on top of LogPatches
-	Replaces map[string]string // further modules -> directory, absolute
-	// source file -> its replacement, absolute; not for files of the module cache
+	Patches  []Patch           // applied in addition to LogPatches
+	Replaces map[string]string // maps additional modules to the absolute directories that replace them
+	// Overlay maps source files to the absolute paths of their replacements. It does not work for
+	// files in the module cache.
 	Overlay map[string]string
 	Flags   []string // further flags of go build and go vet
 }

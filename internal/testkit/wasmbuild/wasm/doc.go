@@ -1,10 +1,10 @@
 // Package wasm builds a program of this module for GOOS=wasip1 GOARCH=wasm. Two modules that
-// kvorum's log needs do not compile there as published; they are patched in copies, so the module
-// cache and go.mod stay as they are:
+// kvorum's Raft log needs do not compile for that target as published. The package patches copies
+// of them, so the module cache and go.mod stay unchanged:
 //
 //	module cache -> <work>/modules-<hash>/<module>   copied and patched once, then reused
 //	go.mod       -> <work>/<hash>.mod                plus replace lines to the copies, given to go build as -modfile
 //
-// Who needs more of it than kvorum itself, like a simulator, adds patches, replace lines or an
+// A caller that needs further changes, such as the simulator, adds patches, replace lines or an
 // overlay to Config.
 package wasm

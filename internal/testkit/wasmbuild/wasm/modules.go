@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// module is what the go command says of one module.
+// module is the go command's description of one module.
 type module struct {
 	Path    string
 	Version string
@@ -56,8 +56,8 @@ func find(ctx context.Context, root string, patches []Patch) (map[string]module,
 	return found, nil
 }
 
-// prepare returns module -> directory of the patched copy. Copies are made once: the directory's
-// name is the hash of the patches.
+// prepare returns the directory of the patched copy of each module. The copies are made only once,
+// in a directory that is named by the hash of the patches.
 func (c Config) prepare(ctx context.Context) (map[string]string, error) {
 	return c.copiesWith(ctx, append(LogPatches(), c.Patches...))
 }
@@ -86,8 +86,9 @@ func directoryOf(parent, module string) string {
 	return filepath.Join(parent, strings.ReplaceAll(module, "/", "_"))
 }
 
-// copyAndPatch makes parent in one step, so that an interrupted one leaves nothing that looks
-// whole.
+// copyAndPatch creates the directory parent with the patched copies. It builds the directory under
+// a temporary name and then renames it, so that an interrupted call leaves nothing that looks
+// complete.
 func copyAndPatch(parent string, found map[string]module, patches []Patch) error {
 	if err := os.MkdirAll(filepath.Dir(parent), 0o755); err != nil {
 		return err
@@ -116,14 +117,15 @@ func copyAndPatch(parent string, found map[string]module, patches []Patch) error
 	if _, stat := os.Stat(parent); err != nil && stat != nil {
 		return err
 	}
-	return nil // made by us, or by another build at the same time: the same content
+	return nil // parent exists; if a concurrent build created it, it has the same content
 }
 
-// hash names anything that JSON can write; maps are written in order of their keys.
+// hash returns a short hash of values that can be encoded as JSON. It is deterministic, because
+// JSON encodes maps in key order.
 func hash(values ...any) string {
 	b, err := json.Marshal(values)
 	if err != nil {
-		panic(err) // only plain data comes here
+		panic(err) // cannot happen: callers pass only plain data
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:8])

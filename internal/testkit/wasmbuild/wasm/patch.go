@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// Patch is a change to one module. It is made for one version and refuses another: a change of the
-// module must be looked at.
+// Patch is a change to one version of a module. It is refused for any other version, so that
+// somebody must review the patch when the module is upgraded.
 type Patch struct {
 	Module  string
 	Version string
-	// path in the module -> new content of a file that is there; before the edits of any patch
+	// Replace maps the paths of existing files in the module to their new content. Files are
+	// replaced before the Edits of any patch are applied.
 	Replace map[string]string
 	Files   map[string]string // path in the module -> content; the file must be new
 	Edits   []Edit
@@ -22,8 +23,8 @@ type Patch struct {
 // Edit replaces a text that occurs exactly once in a file.
 type Edit struct{ File, Old, New string }
 
-// replace does the first step of apply. All patches do theirs before any goes on, so edits work on
-// what was replaced.
+// replace writes the files in p.Replace. It runs for all patches before apply runs for any, so that
+// edits operate on the replaced files.
 func (p Patch) replace(directory string) error {
 	for file, content := range p.Replace {
 		name := filepath.Join(directory, file)
@@ -72,7 +73,8 @@ func writeNew(name, content string) error {
 	return f.Close()
 }
 
-// Our files for the modules end in .txt so that they are no part of this module's own build.
+// The files that are added to the modules end in .txt, so that they are not part of this module's
+// own build.
 //
 //go:embed files
 var files embed.FS
@@ -80,13 +82,14 @@ var files embed.FS
 func ours(name string) string {
 	b, err := files.ReadFile("files/" + name + ".txt")
 	if err != nil {
-		panic(err) // embedded: it is there or the build is broken
+		panic(err) // cannot happen: the files are embedded
 	}
 	return string(b)
 }
 
-// LogPatches make raft-boltdb compile and work on wasip1: bbolt by a copy of the file on the heap,
-// the old boltdb/bolt, which is imported but not used, by functions that say no.
+// LogPatches returns the patches that make raft-boltdb compile and work on wasip1. bbolt keeps a
+// copy of its file on the heap instead of mapping it. The old boltdb/bolt, which is imported but
+// not used, gets stubs that fail.
 func LogPatches() []Patch {
 	const notWasip1 = " && !wasip1\n"
 	return []Patch{{
@@ -99,8 +102,8 @@ func LogPatches() []Patch {
 		Edits: []Edit{
 			{"bolt_unix.go", "!solaris && !aix && !android\n", "!solaris && !aix && !android" + notWasip1},
 			{"mlock_unix.go", "//go:build !windows\n", "//go:build !windows" + notWasip1},
-			// wasm's own page has 64 KiB; a VM shall write and tear the pages that a server
-			// does.
+			// A wasm page has 64 KiB, but a simulated node should write, and tear, pages of the
+			// same size as a real server.
 			{"internal/common/types.go", "var DefaultPageSize = os.Getpagesize()", "var DefaultPageSize = 4096"},
 			{"internal/common/types.go", "\t\"os\"\n", ""},
 		},
@@ -108,7 +111,7 @@ func LogPatches() []Patch {
 		Module:  "github.com/boltdb/bolt",
 		Version: "v1.3.1",
 		Files: map[string]string{
-			// it is older than modules
+			// This version predates Go modules, so it has no go.mod.
 			"go.mod":         "module github.com/boltdb/bolt\n\ngo 1.16\n",
 			"bolt_wasm.go":   ours("boltdb/bolt_wasm.go"),
 			"bolt_wasip1.go": ours("boltdb/bolt_wasip1.go"),
