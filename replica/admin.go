@@ -62,7 +62,7 @@ func (a *Admin) Sizes(ctx context.Context) (kv.Weights, error) {
 		return nil, err
 	}
 	sizes := kv.Weights{}
-	for slot := range view.Places().Slots {
+	for slot := range view.Buckets().Slots {
 		if buckets := view.BucketSizes(slot); buckets != nil {
 			sizes[slot] = buckets
 		}
@@ -77,7 +77,7 @@ func (a *Admin) Loads(ctx context.Context, during time.Duration) (kv.Weights, er
 
 // PrepareSplit implements kv.ReplicaAdmin. It ignores the context and finishes even if the caller
 // gives up, so that the next call finds the work done.
-func (a *Admin) PrepareSplit(_ context.Context, leaving store.PlaceSet) error {
+func (a *Admin) PrepareSplit(_ context.Context, leaving store.BucketSet) error {
 	if !a.isPreparing.CompareAndSwap(false, true) {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is still preparing a split: try again", a.shard)
 	}

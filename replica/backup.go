@@ -23,7 +23,7 @@ func (r *Replica) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpH
 		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	table, _ := TableOf(view)
-	header := kv.DumpHeader{Index: view.Index(), Places: view.Places(), Keys: view.Count(store.KeyRange{}), HighestRevision: uint64(view.Revision()), Tokens: table.Tokens, Locks: view.Locks()}
+	header := kv.DumpHeader{Index: view.Index(), Buckets: view.Buckets(), Keys: view.Count(store.KeyRange{}), HighestRevision: uint64(view.Revision()), Tokens: table.Tokens, Locks: view.Locks()}
 	return r.rowsOf(view, kv.ShardScan{Limit: math.MaxInt}), header, nil
 }
 
@@ -33,7 +33,7 @@ func (a *Admin) Summary(ctx context.Context) (kv.ShardSummary, error) {
 	if err != nil {
 		return kv.ShardSummary{}, err
 	}
-	return kv.ShardSummary{Index: view.Index(), Places: view.Places(), HighestRevision: view.Revision(), InUse: view.Keys() > 0 || view.HasLocks(), Restoring: view.RestoreRevision()}, nil
+	return kv.ShardSummary{Index: view.Index(), Buckets: view.Buckets(), HighestRevision: view.Revision(), InUse: view.Keys() > 0 || view.HasLocks(), Restoring: view.RestoreRevision()}, nil
 }
 
 // HoldWrites implements kv.ReplicaAdmin.

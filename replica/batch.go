@@ -183,7 +183,7 @@ func (b *batchRun) commandAt(at int) store.Command {
 // that shard's sequence, not to this shard's.
 func (b *batchRun) hasMoved(key []byte) bool {
 	view := b.replica.controller.View()
-	return !view.Owns(key) && view.Ownership().MovedTo(store.PlaceOf(key)) != 0
+	return !view.Owns(key) && view.Ownership().MovedTo(store.BucketOf(key)) != 0
 }
 
 // start proposes a write, or adds a get or an apparent no-op to the requests that the shared read

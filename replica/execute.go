@@ -78,7 +78,7 @@ func (r *Replica) readable(view *store.View, key []byte) error {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	if !view.Owns(key) {
-		return notOwner(r.shard, view, store.SlotOf(key), view.Ownership().MovedTo(store.PlaceOf(key)))
+		return notOwner(r.shard, view, store.SlotOf(key), view.Ownership().MovedTo(store.BucketOf(key)))
 	}
 	r.traffic.count(key)
 	return nil

@@ -41,7 +41,7 @@ func (r *Replica) Inspect(ctx context.Context, part *store.Transaction, since *s
 // mayHaveChanged reports false only if a key was neither stored nor removed after a revision. A row
 // that is only hidden does not count as removed.
 func mayHaveChanged(view *store.View, key []byte, after store.Revision) bool {
-	place := store.PlaceOf(key)
-	changes, complete := view.ChangesSince(after, store.Keys{Start: key}, store.PlaceRange(place, place))
+	bucket := store.BucketOf(key)
+	changes, complete := view.ChangesSince(after, store.Keys{Start: key}, store.BucketRange(bucket, bucket))
 	return !complete || len(changes) > 0
 }

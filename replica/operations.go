@@ -10,7 +10,7 @@ import (
 )
 
 // Operations implements kv.Replica.
-func (r *Replica) Operations(ctx context.Context, key string) (found []kv.OperationRecord, owned store.PlaceSet, err error) {
+func (r *Replica) Operations(ctx context.Context, key string) (found []kv.OperationRecord, owned store.BucketSet, err error) {
 	view, read, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
 		return nil, owned, err
@@ -21,5 +21,5 @@ func (r *Replica) Operations(ctx context.Context, key string) (found []kv.Operat
 	for _, row := range view.IdempotencyRows(key) {
 		found = append(found, kv.OperationRecord{IdempotencyRow: row, Receipt: read})
 	}
-	return found, view.Places(), nil
+	return found, view.Buckets(), nil
 }

@@ -73,7 +73,7 @@ func (r *Replica) Controller() *controller.Controller { return r.controller }
 // at least a part.
 func (r *Replica) SlotUsage() (all []kv.SlotUsage) {
 	view := r.controller.View()
-	for slot := range view.Places().Slots {
+	for slot := range view.Buckets().Slots {
 		keys, bytes := view.SlotSize(slot)
 		all = append(all, kv.SlotUsage{Shard: r.shard, Index: view.Index(), Slot: slot, Keys: keys, Bytes: bytes, Operations: r.traffic.bySlot[slot].Load()})
 	}

@@ -46,7 +46,7 @@ func (r *Replica) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.Sca
 	if _, known := view.Identity(); !known {
 		return nil, kv.ScanHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	header := kv.ScanHeader{Index: read.Index, Places: view.Places(), Revision: view.Revision()}
+	header := kv.ScanHeader{Index: read.Index, Buckets: view.Buckets(), Revision: view.Revision()}
 	if query.CountOnly {
 		header.Count = view.Count(keys)
 	}
@@ -62,7 +62,7 @@ func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Reche
 		return found, err
 	}
 	found.Written = view.Index() != query.Since.Index
-	if found.Written && (view.Places() != query.Since.Places || view.MayHaveChanged(query.Keys, query.Since.Revision)) {
+	if found.Written && (view.Buckets() != query.Since.Buckets || view.MayHaveChanged(query.Keys, query.Since.Revision)) {
 		return kv.Rechecked{Changed: true}, nil
 	}
 	if !query.NoWait {

@@ -115,7 +115,7 @@ func TestWatchEndsWhenItsReplicaCloses(t *testing.T) {
 func TestKeyThatASplitHasMovedIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		r, key := leadingReplica(t), []byte("k")
-		split := store.Split{NewShard: 1, Epoch: 2, Places: store.WholeSlots(store.SlotOf(key))}
+		split := store.Split{NewShard: 1, Epoch: 2, Buckets: store.WholeSlots(store.SlotOf(key))}
 		if _, err := r.Admin().ChangeSplit(t.Context(), store.CommandSplit, split); err != nil {
 			t.Fatal(err)
 		}

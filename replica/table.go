@@ -80,7 +80,7 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 		SlotFunction: identity.SlotFunction.String(), ShardCount: identity.ShardCount, Settings: wire.Settings(table.Settings),
 		Shards: membersBody(table.Shards), ReadReplicas: membersBody(table.ReadReplicas),
 	}
-	kv.SetPlaces(&body, table.Places)
+	kv.SetBuckets(&body, table.Buckets)
 	for _, n := range table.Nodes {
 		body.Nodes = append(body.Nodes, wire.Node(n))
 	}
@@ -95,7 +95,7 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 		if split.State == store.SplitHandedOver {
 			state = "handed-over"
 		}
-		body.Splits = append(body.Splits, wire.Split{Shard: split.Parent, NewShard: split.NewShard, Slots: kv.SlotsIn(split.Places), State: state})
+		body.Splits = append(body.Splits, wire.Split{Shard: split.Parent, NewShard: split.NewShard, Slots: kv.SlotsIn(split.Buckets), State: state})
 	}
 	return body
 }

@@ -11,16 +11,16 @@ import (
 
 // traffic counts the reads and writes of single keys that this replica has answered.
 type traffic struct {
-	bySlot  [store.SlotCount]atomic.Uint64
-	byPlace atomic.Pointer[placeCounts] // set only while measure runs, because counting by bucket requires hashing each key
+	bySlot   [store.SlotCount]atomic.Uint64
+	byBucket atomic.Pointer[bucketCounts] // set only while measure runs, because counting by bucket requires hashing each key
 }
 
-type placeCounts [store.PlaceCount]atomic.Uint32
+type bucketCounts [store.BucketCount]atomic.Uint32
 
 func (t *traffic) count(key []byte) {
 	t.bySlot[store.SlotOf(key)].Add(1)
-	if counts := t.byPlace.Load(); counts != nil {
-		counts[store.PlaceOf(key)].Add(1)
+	if counts := t.byBucket.Load(); counts != nil {
+		counts[store.BucketOf(key)].Add(1)
 	}
 }
 
@@ -37,18 +37,18 @@ func (t *traffic) countTransaction(c *store.Command) {
 // measure counts operations by bucket for the given duration. If another call is already measuring,
 // both calls share the same counters.
 func (t *traffic) measure(ctx context.Context, during time.Duration) (kv.Weights, error) {
-	counts := new(placeCounts)
-	for !t.byPlace.CompareAndSwap(nil, counts) {
-		if shared := t.byPlace.Load(); shared != nil {
+	counts := new(bucketCounts)
+	for !t.byBucket.CompareAndSwap(nil, counts) {
+		if shared := t.byBucket.Load(); shared != nil {
 			return shared.after(ctx, during)
 		}
 	}
-	defer t.byPlace.Store(nil)
+	defer t.byBucket.Store(nil)
 	return counts.after(ctx, during)
 }
 
 // after waits for the given time and then returns the counts.
-func (c *placeCounts) after(ctx context.Context, wait time.Duration) (kv.Weights, error) {
+func (c *bucketCounts) after(ctx context.Context, wait time.Duration) (kv.Weights, error) {
 	select {
 	case <-time.After(wait):
 	case <-ctx.Done():
@@ -56,11 +56,11 @@ func (c *placeCounts) after(ctx context.Context, wait time.Duration) (kv.Weights
 	}
 	weights := kv.Weights{}
 	for p := range c {
-		if n, place := c[p].Load(), store.Place(p); n > 0 {
-			if weights[place.Slot()] == nil {
-				weights[place.Slot()] = make([]uint64, store.BucketCount)
+		if n, bucket := c[p].Load(), store.Bucket(p); n > 0 {
+			if weights[bucket.Slot()] == nil {
+				weights[bucket.Slot()] = make([]uint64, store.BucketsPerSlot)
 			}
-			weights[place.Slot()][place.Bucket()] = uint64(n)
+			weights[bucket.Slot()][bucket.NumberInSlot()] = uint64(n)
 		}
 	}
 	return weights, nil

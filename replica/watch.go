@@ -68,7 +68,7 @@ func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.Watc
 	if _, known := view.Identity(); !known {
 		return nil, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	if err := r.watches.ownsAll(view, query.Places); err != nil {
+	if err := r.watches.ownsAll(view, query.Buckets); err != nil {
 		return nil, err
 	}
 	start, isKnown := view.Revision(), true
@@ -89,7 +89,7 @@ func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.Watc
 // changesSince returns the changes after the given revision that match the watch. It returns false
 // if the view no longer has all of them, or lacks previous values that the watch asks for.
 func (o *watch) changesSince(after store.Revision, view *store.View) ([]*store.Change, bool) {
-	changes, complete := view.ChangesSince(after, o.query.Keys, o.query.Places)
+	changes, complete := view.ChangesSince(after, o.query.Keys, o.query.Buckets)
 	return changes, complete && !slices.ContainsFunc(changes, o.needsMoreThan)
 }
 
@@ -102,7 +102,7 @@ func (w *watches) begin(added *watch, missed []*store.Change, upTo store.Revisio
 		return errClosing()
 	}
 	w.passOn()
-	if err := w.ownsAll(w.mu.seen, added.query.Places); err != nil {
+	if err := w.ownsAll(w.mu.seen, added.query.Buckets); err != nil {
 		return err
 	}
 	later, complete := added.changesSince(upTo, w.mu.seen)
@@ -270,8 +270,8 @@ func (w *watches) passOn() {
 		w.passOnChange(c)
 		w.mu.sincePosition += c.Bytes()
 	}
-	if now.Places() != before.Places() {
-		w.endIf(func(o *watch) *wire.Error { return w.ownsAll(now, o.query.Places) })
+	if now.Buckets() != before.Buckets() {
+		w.endIf(func(o *watch) *wire.Error { return w.ownsAll(now, o.query.Buckets) })
 	}
 	w.refreshPositions()
 }
@@ -296,11 +296,11 @@ func (w *watches) refreshPositions() {
 }
 
 func (w *watches) passOnChange(c *store.Change) {
-	key, place := c.Key(), store.PlaceOf(c.Key())
+	key, bucket := c.Key(), store.BucketOf(c.Key())
 	var whole, noPrevious *kv.KeyChange // the change with and without its previous value, shared by all watchers
 	tell := func(group map[*watch]struct{}) {
 		for o := range group {
-			if !o.query.Places.Has(place) {
+			if !o.query.Buckets.Has(bucket) {
 				continue
 			}
 			if o.needsMoreThan(c) {
@@ -349,8 +349,8 @@ func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
 }
 
 // ownsAll returns an error unless the shard owns all the given buckets.
-func (w *watches) ownsAll(view *store.View, places store.PlaceSet) *wire.Error {
-	if foreign := places.Without(view.Places()); foreign != "" {
+func (w *watches) ownsAll(view *store.View, buckets store.BucketSet) *wire.Error {
+	if foreign := buckets.Without(view.Buckets()); foreign != "" {
 		return notOwner(w.shard, view, foreign.First().Slot(), view.Ownership().MovedTo(foreign.First()))
 	}
 	return nil

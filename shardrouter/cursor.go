@@ -72,7 +72,7 @@ func (s cursorScope) parseCursor(given string) ([]byte, error) {
 	case given == "":
 		return nil, nil
 	case !ok || len(key) == 0:
-		return nil, wire.Invalid("cursor was cut or changed: pass on the last line's cursor as it is, or leave it out to start over")
+		return nil, wire.Invalid("cursor was cut or changed: send the cursor from the last line of the previous page unchanged, or leave it out to start over")
 	case !s.cluster.Matches(of.cluster):
 		return nil, wire.Invalid("cursor belongs to another cluster: leave it out to start over")
 	case s.keys != of.keys:

@@ -19,7 +19,7 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
-	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllPlaces(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
+	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllBuckets(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
 	err = r.shards.FollowMoves(ctx, func() error { return d.run(ctx, r.dir.Routing()) })
 	if slotMoved(err) != nil { // CodeSlotMoved is internal and must not reach clients
 		err = errDeletionTimeout()
@@ -31,19 +31,19 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 type prefixDeletion struct {
 	shards  *Shards
 	prefix  string
-	left    store.PlaceSet // the buckets that may still have keys with the prefix
-	until   time.Time      // no piece starts after this time, so that the last piece can finish before the timeout
-	deleted uint64         // number of keys deleted so far
+	left    store.BucketSet // the buckets that may still have keys with the prefix
+	until   time.Time       // no piece starts after this time, so that the last piece can finish before the timeout
+	deleted uint64          // number of keys deleted so far
 }
 
 // run deletes the keys in the remaining buckets, shard by shard. If a shard refuses because it has
 // split, run continues with the other shards and returns that refusal at the end.
 func (d *prefixDeletion) run(ctx context.Context, routing *kv.Routing) (moved error) {
-	places := routing.PlacesByShard(d.left)
-	for _, shard := range slices.Sorted(maps.Keys(places)) {
-		switch err := d.inShard(ctx, shard, places[shard]); {
+	buckets := routing.BucketsByShard(d.left)
+	for _, shard := range slices.Sorted(maps.Keys(buckets)) {
+		switch err := d.inShard(ctx, shard, buckets[shard]); {
 		case err == nil:
-			d.left = d.left.Without(places[shard])
+			d.left = d.left.Without(buckets[shard])
 		case slotMoved(err) != nil:
 			moved = err
 		default:
@@ -53,10 +53,10 @@ func (d *prefixDeletion) run(ctx context.Context, routing *kv.Routing) (moved er
 	return moved
 }
 
-func (d *prefixDeletion) inShard(ctx context.Context, shard wire.Shard, places store.PlaceSet) error {
+func (d *prefixDeletion) inShard(ctx context.Context, shard wire.Shard, buckets store.BucketSet) error {
 	var last kv.Applied
 	for !time.Now().After(d.until) {
-		piece := &store.PrefixDeletion{Prefix: d.prefix, Above: last.Result.LastKey, Places: places}
+		piece := &store.PrefixDeletion{Prefix: d.prefix, Above: last.Result.LastKey, Buckets: buckets}
 		err := d.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 			last, err = to.Replica.Propose(ctx, store.Command{Kind: store.CommandDeletePrefix, Deletion: piece}, kv.WaitForLocks)
 			return err

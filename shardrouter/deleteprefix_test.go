@@ -13,7 +13,7 @@ import (
 type splittingReplica struct {
 	kv.Replica
 	split func()
-	left  store.PlaceSet // that no deletion has covered
+	left  store.BucketSet // that no deletion has covered
 }
 
 func (s *splittingReplica) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv.Applied, error) {
@@ -22,7 +22,7 @@ func (s *splittingReplica) Propose(_ context.Context, c store.Command, _ kv.Lock
 		split()
 		return kv.Applied{}, &wire.Error{Code: wire.CodeSlotMoved}
 	}
-	s.left = s.left.Without(c.Deletion.Places)
+	s.left = s.left.Without(c.Deletion.Buckets)
 	return kv.Applied{Result: store.Result{Count: 1}}, nil
 }
 
@@ -39,7 +39,7 @@ func TestPrefixDeletionFollowsASplit(t *testing.T) {
 		}
 		install(1)
 		c.elect(c.n1)
-		replica := &splittingReplica{split: func() { install(2) }, left: store.AllPlaces()}
+		replica := &splittingReplica{split: func() { install(2) }, left: store.AllBuckets()}
 		c.n1.data = replica
 		if deleted, err := c.DeletePrefix(t.Context(), []byte("a")); deleted != 2 || err != nil || replica.left != "" {
 			t.Errorf("%d keys deleted (%v), want one in each half; places left out: %v", deleted, err, replica.left)

@@ -66,7 +66,7 @@ func (d *Directory) SetCluster(id string, shardCount uint32, function store.Slot
 		Slots: []wire.Shard{}, Shards: map[wire.Shard][]wire.Member{},
 	}
 	if shardCount > 0 {
-		kv.SetPlaces(&table, function.FirstPlaces(shardCount))
+		kv.SetBuckets(&table, function.FirstBuckets(shardCount))
 	}
 	d.mu.first = members
 	next := kv.NewRouting(table)

@@ -33,7 +33,7 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	if query.Snapshot {
 		page.rows, err = openSnapshot(ctx, r.shards, scan, !query.NoHold)
 	} else {
-		page.rows, err = openAllPlaces(ctx, r.shards, scan)
+		page.rows, err = openAllBuckets(ctx, r.shards, scan)
 	}
 	if err != nil {
 		return nil, kv.ReadError(err)
@@ -41,12 +41,12 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	return page, nil
 }
 
-// openAllPlaces calls openMerge for all shards, and checks that their views cover every bucket
+// openAllBuckets calls openMerge for all shards, and checks that their views cover every bucket
 // exactly once. During a split it retries until the new shard is included.
-func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan) (rows *merge, err error) {
+func openAllBuckets(ctx context.Context, s *Shards, scan kv.ShardScan) (rows *merge, err error) {
 	err = s.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
 		rows, err = openMerge(ctx, s, shards, scan)
-		if err != nil || rows.coversAllPlaces() {
+		if err != nil || rows.coversAllBuckets() {
 			return true, err
 		}
 		rows.close()
@@ -130,12 +130,12 @@ func openMerge(ctx context.Context, s *Shards, shards []wire.Shard, scan kv.Shar
 	return m, nil
 }
 
-func (m *merge) coversAllPlaces() bool {
-	var sets []store.PlaceSet
+func (m *merge) coversAllBuckets() bool {
+	var sets []store.BucketSet
 	for _, source := range m.sources {
-		sets = append(sets, source.header.Places)
+		sets = append(sets, source.header.Buckets)
 	}
-	return store.CoversAllPlaces(sets)
+	return store.CoversAllBuckets(sets)
 }
 
 // pull reads the next row of a source, and adds the source to the heap if it has one.

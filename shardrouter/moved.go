@@ -19,11 +19,11 @@ func (s *Shards) followMove(ctx context.Context, from wire.Shard, key []byte, er
 	if refusal == nil || refusal.MovedTo == 0 {
 		return false
 	}
-	places, err := store.ParsePlaceSet(refusal.Moved)
-	if err != nil || !places.Has(store.PlaceOf(key)) {
+	buckets, err := store.ParseBucketSet(refusal.Moved)
+	if err != nil || !buckets.Has(store.BucketOf(key)) {
 		return false
 	}
-	s.dir.learnMove(from, kv.Move{Places: places, To: refusal.MovedTo})
+	s.dir.learnMove(from, kv.Move{Buckets: buckets, To: refusal.MovedTo})
 	return ctx.Err() == nil
 }
 

@@ -67,17 +67,17 @@ func slotsOf(operations []kv.OperationRecord) (slots []string) {
 // does not answer, it returns that shard's error along with the records of the others.
 func (r *Router) operationsOfAllShards(ctx context.Context, key string) (found []kv.OperationRecord, err error) {
 	err = r.shards.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
-		records, places := make([][]kv.OperationRecord, len(shards)), make([]store.PlaceSet, len(shards))
+		records, buckets := make([][]kv.OperationRecord, len(shards)), make([]store.BucketSet, len(shards))
 		err = await.All(shards, func(i int, shard wire.Shard) error {
 			return r.shards.Read(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 				ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 				defer cancel()
-				records[i], places[i], err = to.Replica.Operations(ctx, key)
+				records[i], buckets[i], err = to.Replica.Operations(ctx, key)
 				return err
 			})
 		})
 		found = slices.Concat(records...)
-		return store.CoversAllPlaces(places), err
+		return store.CoversAllBuckets(buckets), err
 	})
 	return found, err
 }

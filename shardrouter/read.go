@@ -136,8 +136,8 @@ func (s *Shards) readOrder(shard wire.Shard, spread bool) []kv.Target {
 		// A router without a local replica learns the leader from writes. Under a read-only load,
 		// all such routers would choose the same replica, so each starts at an offset derived from
 		// its node index. The offset is fixed, so that the reads of one router share a stream.
-		place := slices.IndexFunc(table.Nodes, func(n wire.Node) bool { return n.Name == s.dir.name })
-		rotate(ranks[rankOther], uint32(shard)+uint32(max(place, 0)))
+		nodeIndex := slices.IndexFunc(table.Nodes, func(n wire.Node) bool { return n.Name == s.dir.name })
+		rotate(ranks[rankOther], uint32(shard)+uint32(max(nodeIndex, 0)))
 	}
 	return slices.Concat(ranks[:]...)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// openSnapshot is openAllPlaces with views of one moment. The rules L1 to L5 are in the README of
-// internal/collect.
+// openSnapshot is like openAllBuckets, but the views of all shards show the same moment. The rules
+// L1 to L5 are in the README of internal/collect.
 func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold bool) (*merge, error) {
 	var views scanViews
 	err := collect.Retry(ctx, func(int) error {
@@ -41,12 +41,12 @@ type scanViews struct {
 
 func (v *scanViews) Open(ctx context.Context) (err error) {
 	if !v.scan.NoWait {
-		v.rows, err = openAllPlaces(ctx, v.shards, v.scan)
+		v.rows, err = openAllBuckets(ctx, v.shards, v.scan)
 		return err
 	}
 	// A split cannot finish while writes are held, so do not wait for one here.
 	v.rows, err = openMerge(ctx, v.shards, v.shards.dir.Routing().Shards(), v.scan)
-	if err == nil && !v.rows.coversAllPlaces() {
+	if err == nil && !v.rows.coversAllBuckets() {
 		return errSnapshotDisturbed()
 	}
 	return err

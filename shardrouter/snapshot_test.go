@@ -37,7 +37,7 @@ type changingShard struct {
 }
 
 func (*changingShard) Scan(context.Context, kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
-	return noRows{}, kv.ScanHeader{Places: store.AllPlaces()}, nil
+	return noRows{}, kv.ScanHeader{Buckets: store.AllBuckets()}, nil
 }
 
 func (s *changingShard) Recheck(_ context.Context, query kv.Recheck) (kv.Rechecked, error) {

@@ -24,9 +24,9 @@ type keyWatch struct {
 	timeout time.Duration // for opening the rows, or the subscriptions
 
 	keys     store.Keys
-	places   store.PlaceSet // the buckets that may contain the watched keys
-	previous bool           // the client also wants each key's value before the change
-	scope    cursorScope    // of its event ids
+	buckets  store.BucketSet // the buckets that may contain the watched keys
+	previous bool            // the client also wants each key's value before the change
+	scope    cursorScope     // of its event ids
 
 	rows       *merge              // the initial listing of the keys; nil once it has been sent
 	feed       watchFeed           // the changes that follow the initial listing
@@ -45,12 +45,12 @@ func (r *Router) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, erro
 	}
 	k := &keyWatch{
 		ctx: ctx, shards: r.shards, budget: r.cfg.Budget, timeout: r.cfg.RequestTimeout,
-		keys: keys, places: store.AllPlaces(), previous: query.Previous,
+		keys: keys, buckets: store.AllBuckets(), previous: query.Previous,
 		scope: cursorScope{routing.Fingerprint, crc32.ChecksumIEEE(keys.Start)},
 	}
 	if !keys.IsPrefix {
-		place := store.PlaceOf(keys.Start)
-		k.places, k.scope.keys = store.PlaceRange(place, place), ^k.scope.keys
+		bucket := store.BucketOf(keys.Start)
+		k.buckets, k.scope.keys = store.BucketRange(bucket, bucket), ^k.scope.keys
 	}
 	if err := k.begin(query); err != nil {
 		k.Close() // the subscriptions of some shards may already be open
@@ -82,15 +82,15 @@ func (k *keyWatch) openRows() error {
 		scan.Limit = 1 // if the key exists, it is the first of all keys that have it as a prefix
 	}
 	return k.shards.WhileSplitting(ctx, func([]wire.Shard) (bool, error) {
-		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().PlacesByShard(k.places)))
+		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().BucketsByShard(k.buckets)))
 		rows, err := openMerge(ctx, k.shards, shards, scan)
 		if err != nil {
 			return true, err
 		}
-		missing := k.places
+		missing := k.buckets
 		k.seen = nil
 		for _, source := range rows.sources {
-			missing = missing.Without(source.header.Places)
+			missing = missing.Without(source.header.Buckets)
 			k.seen = append(k.seen, store.ShardRevision{Shard: source.shard, Revision: source.header.Revision})
 		}
 		if missing != "" {
@@ -112,10 +112,10 @@ func (k *keyWatch) subscribe() error {
 	return k.shards.FollowMoves(ctx, func() error {
 		k.Close()
 		k.feed.queue, k.catchingUp = kv.NewWatchQueue(k.budget), map[wire.Shard]bool{}
-		placesOf := k.shards.dir.Routing().PlacesByShard(k.places)
+		bucketsOf := k.shards.dir.Routing().BucketsByShard(k.buckets)
 		var start store.Position
-		for i, shard := range slices.Sorted(maps.Keys(placesOf)) {
-			query := kv.ShardWatch{Keys: k.keys, Places: placesOf[shard], After: k.seen, Previous: k.previous}
+		for i, shard := range slices.Sorted(maps.Keys(bucketsOf)) {
+			query := kv.ShardWatch{Keys: k.keys, Buckets: bucketsOf[shard], After: k.seen, Previous: k.previous}
 			if err := k.feed.add(ctx, k.shards, shard, query); err != nil {
 				return err
 			}

@@ -13,7 +13,7 @@ func (m *StateMachine) dispatch(c *Command) Result {
 		return Result{Code: m.init(c.Identity), Epoch: m.state.epoch}
 	case m.state.identity == nil:
 		return Result{Code: Uninitialised}
-	case c.Kind.isOfKey():
+	case c.Kind.isRoutedByKey():
 		return m.write(c)
 	case c.Kind == CommandDeletePrefix:
 		return m.deletePrefix(c.Deletion)
@@ -59,21 +59,21 @@ func (m *StateMachine) init(id *Identity) Code {
 		return IdentityMismatch
 	}
 	m.state.identity, m.state.epoch = id, 1
-	m.state.ownership = newOwnership(id.SlotFunction.firstPlacesOf(int(id.Shard), int(id.ShardCount)), 1, nil)
+	m.state.ownership = newOwnership(id.SlotFunction.firstBucketsOf(int(id.Shard), int(id.ShardCount)), 1, nil)
 	if id.Shard == 0 {
 		m.state.table = initialTable(id)
 	}
 	return OK
 }
 
-func (st *state) notOwner(p Place) Result { return st.ownership.notOwner(p, st.epoch) }
+func (st *state) notOwner(p Bucket) Result { return st.ownership.notOwner(p, st.epoch) }
 
 // write executes a command for one key. Ownership of the key is checked here, when the entry is
 // applied, so every write is ordered before or after a split in the log. That is why two shards
 // never both accept writes for the same key.
 func (m *StateMachine) write(c *Command) Result {
 	if !m.state.ownership.owns(c.Key) {
-		return m.state.notOwner(PlaceOf(c.Key))
+		return m.state.notOwner(BucketOf(c.Key))
 	}
 	r := Result{Slot: SlotOf(c.Key), Epoch: m.state.epoch}
 	switch {
@@ -84,7 +84,7 @@ func (m *StateMachine) write(c *Command) Result {
 	case c.Kind == CommandForget:
 		return m.forgetDecision(c, r)
 	case c.Kind == CommandTransact && !m.state.mayLock(c, &r):
-		return m.unlessRepeated(c, r)
+		return m.replayOrRefuse(c, r)
 	case c.Kind != CommandTransact && m.state.slots[r.Slot].isLocked(c.Key):
 		r.Code = Locked
 		return r
@@ -147,13 +147,13 @@ func (m *StateMachine) store(c *Command, r *Result, value []byte, expires uint64
 // expires is an encoded expiry as returned by expiryFor.
 func (m *StateMachine) put(slot Slot, key, value []byte, expires uint64) Code {
 	s, revision := m.touch(slot), m.state.countWrite()
-	place := s.rows.locate(key)
-	old, created, code := *place, revision, Created
+	location := s.rows.locate(key)
+	old, created, code := *location, revision, Created
 	if old != nil {
 		created, code = old.created(), Replaced
 	}
 	now := newRow(key, value, revision, created, m.clock, expires)
-	*place = now
+	*location = now
 	if old != nil {
 		m.state.subtract(s, old)
 	}

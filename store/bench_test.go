@@ -287,7 +287,7 @@ func BenchmarkSplit(b *testing.B) {
 			commands = commands[:0]
 		}
 	}
-	half := Split{NewShard: 1, Epoch: 2, Places: slotsOfShard(0, 2)}
+	half := Split{NewShard: 1, Epoch: 2, Buckets: slotsOfShard(0, 2)}
 	entry := AppendEntry(nil, Entry{Commands: []Command{{Kind: CommandSplit, Split: &half}}})
 	before := newSplitSnapshot(0, 0, m.state)
 	for b.Loop() {

@@ -191,13 +191,13 @@ func (e changeEnd) backwards(yield func(changeEnd, *Change) bool) {
 // It considers only the given buckets, which the shard must own. It reports false if a matching
 // change may have been dropped from the change log. To find that out after changes were dropped, it
 // reads all rows that match keys.
-func (v *View) ChangesSince(after Revision, keys Keys, places PlaceSet) (found []*Change, complete bool) {
+func (v *View) ChangesSince(after Revision, keys Keys, buckets BucketSet) (found []*Change, complete bool) {
 	// Revisions are not consecutive, so counting cannot show that no change is missing. Instead,
 	// each change records the revision of the preceding change in its slot. isMissing marks the
 	// slots whose chain of changes has not yet been followed back to the revision after.
 	var isMissing [SlotCount]bool
 	missing := 0
-	for s := range places.Slots {
+	for s := range buckets.Slots {
 		if isMissing[s] = v.slot(s).revision > after; isMissing[s] {
 			missing++
 		}
@@ -206,14 +206,14 @@ func (v *View) ChangesSince(after Revision, keys Keys, places PlaceSet) (found [
 		if missing == 0 || c.Revision <= after {
 			break
 		}
-		if isMissing[c.Slot] && keys.Has(c.Key()) && places.Has(PlaceOf(c.Key())) {
+		if isMissing[c.Slot] && keys.Has(c.Key()) && buckets.Has(BucketOf(c.Key())) {
 			found = append(found, c)
 		}
 		if isMissing[c.Slot] && c.previous <= after {
 			isMissing[c.Slot], missing = false, missing-1
 		}
 	}
-	for s := range places.Slots {
+	for s := range buckets.Slots {
 		if isMissing[s] && v.slot(s).mayHaveChanged(keys, after) { // dropped changes matter only if they may have affected these keys
 			return nil, false
 		}

@@ -102,7 +102,7 @@ func TestLargeDeletionKeepsItsChanges(t *testing.T) {
 		do(t, m, 1, put(fmt.Sprint("large", i), string(make([]byte, 256<<10))))
 	}
 	before := m.View()
-	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Places: before.Places()}})
+	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Buckets: before.Buckets()}})
 	if changes, ok := m.View().ChangesAfter(before); !ok || len(changes) != 40 {
 		t.Errorf("%d changes, %v", len(changes), ok)
 	} else if changes[0].LacksOldValue() || !changes[39].LacksOldValue() {
@@ -123,7 +123,7 @@ func TestChangesOfAQuietSlotOutliveThoseOfOthers(t *testing.T) {
 		do(t, m, 1, put("other:b", "x"))
 	}
 	do(t, m, 1, del("watched:a"))
-	if changes, ok := m.View().ChangesSince(seen, Keys{Start: []byte("watched:"), IsPrefix: true}, AllPlaces()); !ok || len(changes) != 1 {
+	if changes, ok := m.View().ChangesSince(seen, Keys{Start: []byte("watched:"), IsPrefix: true}, AllBuckets()); !ok || len(changes) != 1 {
 		t.Errorf("%d changes, %v", len(changes), ok)
 	}
 }

@@ -78,8 +78,8 @@ func (k CommandKind) writesKey() bool {
 	return false
 }
 
-// isOfKey reports whether the command must be executed by the shard that owns Command.Key.
-func (k CommandKind) isOfKey() bool {
+// isRoutedByKey reports whether the command must be executed by the shard that owns Command.Key.
+func (k CommandKind) isRoutedByKey() bool {
 	return k.writesKey() || k == CommandTransact || k == CommandDecide || k == CommandForget || k == CommandCommit
 }
 

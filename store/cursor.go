@@ -82,8 +82,8 @@ func (c *cursor) bytes() []byte { return c.take(c.uvarint()) }
 
 func (c *cursor) string() string { return string(c.bytes()) }
 
-func (c *cursor) places() PlaceSet {
-	set := PlaceSet(c.string())
+func (c *cursor) buckets() BucketSet {
+	set := BucketSet(c.string())
 	if !set.isValid() {
 		c.fail()
 		return ""

@@ -9,7 +9,7 @@ package store
 // division is the content of a slot, divided into the part that stays with the shard and the part
 // that leaves for the new shard. It is immutable.
 type division struct {
-	leaving PlaceSet     // the buckets of this slot that go to the new shard
+	leaving BucketSet    // the buckets of this slot that go to the new shard
 	source  *slotContent // the slot's content from which the parts were made
 	// The two parts hold only rows, expiries, locks and decisions, with their sizes and digests.
 	// complete adds the rest.
@@ -23,7 +23,7 @@ type divisions [SlotCount]*division
 // divide divides a slot's content, which must be immutable. If the receiver has a matching division
 // of the slot, divide starts from that division, and takes time proportional to the changes since
 // it was made. The receiver may be nil.
-func (prepared *divisions) divide(slot Slot, content *slotContent, leaving PlaceSet) *division {
+func (prepared *divisions) divide(slot Slot, content *slotContent, leaving BucketSet) *division {
 	empty := new(slotContent)
 	old := &division{leaving: leaving, source: empty, stays: empty, leaves: empty}
 	if prepared != nil && prepared[slot] != nil && prepared[slot].leaving == leaving {
@@ -48,7 +48,7 @@ func primaryOfDecision(r row) []byte {
 }
 
 func (d *division) partOf(key []byte) *slotContent {
-	if d.leaving.Has(PlaceOf(key)) {
+	if d.leaving.Has(BucketOf(key)) {
 		return d.leaves
 	}
 	return d.stays
@@ -95,9 +95,9 @@ func (d *division) complete(part *slotContent) slotContent {
 
 // dividedSlots iterates over the slots that a split of the buckets in leaving would divide. With
 // each slot it yields the buckets that leave that slot.
-func (o *Ownership) dividedSlots(leaving PlaceSet) func(yield func(Slot, PlaceSet) bool) {
-	return func(yield func(Slot, PlaceSet) bool) {
-		for slot := range o.places.Without(leaving).Slots {
+func (o *Ownership) dividedSlots(leaving BucketSet) func(yield func(Slot, BucketSet) bool) {
+	return func(yield func(Slot, BucketSet) bool) {
+		for slot := range o.buckets.Without(leaving).Slots {
 			if part := leaving.InSlot(slot); part != "" && !yield(slot, part) {
 				return
 			}
@@ -109,9 +109,9 @@ func (o *Ownership) dividedSlots(leaving PlaceSet) func(yield func(Slot, PlaceSe
 // current view. Its only effect is to make the split entry faster. The first call takes time
 // proportional to the number of rows in the divided slots; later calls take time proportional to
 // the changes since the previous call. Any goroutine may call it.
-func (m *StateMachine) PrepareSplit(leaving PlaceSet) {
+func (m *StateMachine) PrepareSplit(leaving BucketSet) {
 	v, earlier := m.View(), m.prepared.Load()
-	if leaving.Without(v.Places()) != "" {
+	if leaving.Without(v.Buckets()) != "" {
 		return // the split has already been applied
 	}
 	prepared := new(divisions)

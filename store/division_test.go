@@ -46,11 +46,11 @@ func randomWrites(random *rand.Rand, rows, count int) (commands []Command) {
 // Replicas prepare at different moments, or not at all.
 func TestPreparationDoesNotChangeASplit(t *testing.T) {
 	const rows = 3000
-	random, leaving := rand.New(rand.NewPCG(1, 1)), buckets('e', 100, 255)
+	random, leaving := rand.New(rand.NewPCG(1, 1)), bucketRange('e', 100, 255)
 	early, often, never := withProfiles(t, rows), withProfiles(t, rows), withProfiles(t, rows)
 	all := []*StateMachine{early, often, never}
 	early.PrepareSplit(leaving)
-	never.PrepareSplit(buckets('e', 0, 9))
+	never.PrepareSplit(bucketRange('e', 0, 9))
 	for _, count := range []int{1, 2000, 30, 5} {
 		often.PrepareSplit(leaving)
 		commands := randomWrites(random, rows, count)
@@ -78,7 +78,7 @@ func TestPreparationDoesNotChangeASplit(t *testing.T) {
 func TestPreparedSplitDoesNotReadAllRows(t *testing.T) {
 	const rows = 20_000
 	allocations := func(isPrepared bool) uint64 {
-		m, leaving := withProfiles(t, rows), buckets('e', 128, 255)
+		m, leaving := withProfiles(t, rows), bucketRange('e', 128, 255)
 		if isPrepared {
 			m.PrepareSplit(leaving)
 		}
@@ -106,12 +106,12 @@ func TestAllOfAKeyGoesWithIt(t *testing.T) {
 		return Command{Kind: CommandDecide, Key: leaves, Transaction: &Transaction{ID: TransactionID{id}, Decision: ExecuteThen}}
 	}
 	do(t, m, 1, write, put(string(leaves), "1").under("stream").in(5, 0), write, put(string(stays), "1"), decide(9), prepare(1, leaves), decide(1))
-	do(t, m, 1, dividing(1, 2, PlaceRange(PlaceOf(leaves), PlaceOf(leaves))))
+	do(t, m, 1, dividing(1, 2, BucketRange(BucketOf(leaves), BucketOf(leaves))))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	if v := m.View(); v.Keys() != 1 || v.HasLocks() || len(v.Decided()) > 0 {
 		t.Errorf("the parent keeps %d keys, the locks %v and the decisions %v", v.Keys(), v.Locks(), v.Decided())
 	}
-	if changes, ok := child.View().ChangesSince(0, allKeys(), child.View().Places()); !ok || len(changes) != 2 {
+	if changes, ok := child.View().ChangesSince(0, allKeys(), child.View().Buckets()); !ok || len(changes) != 2 {
 		t.Errorf("the new shard has %d changes, %v", len(changes), ok)
 	}
 	finish := Command{Kind: CommandFinish, Transaction: &Transaction{ID: TransactionID{1}, Decision: Abort, Keys: [][]byte{leaves}}}
@@ -129,8 +129,8 @@ func TestExpiryGoesWithAKeyOfADividedSlot(t *testing.T) {
 	write := put("2a", "1")
 	write.TTL = 1000
 	do(t, m, 1, write, put("1a", "1"))
-	due, place := m.View().NextExpiry(), PlaceOf(write.Key)
-	do(t, m, 1, dividing(1, 2, PlaceRange(place, place)))
+	due, bucket := m.View().NextExpiry(), BucketOf(write.Key)
+	do(t, m, 1, dividing(1, 2, BucketRange(bucket, bucket)))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	if stays, leaves := m.View().NextExpiry(), child.View().NextExpiry(); stays == due || leaves != due {
 		t.Errorf("the next expiry is at %d in the parent and at %d in the new shard, want %d in the new shard only", stays, leaves, due)
@@ -141,7 +141,7 @@ func TestExpiryGoesWithAKeyOfADividedSlot(t *testing.T) {
 // Compare BenchmarkSplit. Between the preparation and the split, 200 keys are written.
 func BenchmarkSplitThatDividesASlot(b *testing.B) {
 	const rows = 1_000_000
-	before, leaving := newSplitSnapshot(0, 0, withProfiles(b, rows).state), buckets('e', 128, 255)
+	before, leaving := newSplitSnapshot(0, 0, withProfiles(b, rows).state), bucketRange('e', 128, 255)
 	source := NewFromSplitSnapshot(before)
 	source.PrepareSplit(leaving)
 	for name, prepared := range map[string]*divisions{"prepared": source.prepared.Load(), "unprepared": nil} {

@@ -25,7 +25,7 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 		return Result{Code: Uninitialised}, true
 	}
 	if !v.Owns(c.Key) {
-		return v.ownership.notOwner(PlaceOf(c.Key), v.epoch), true
+		return v.ownership.notOwner(BucketOf(c.Key), v.epoch), true
 	}
 	r := Result{Slot: SlotOf(c.Key), Epoch: v.epoch}
 	slot := v.slot(r.Slot)

@@ -183,10 +183,10 @@ func (c *Command) EncodedSize() int {
 		n += 1 + 4*number + len(c.Identity.Cluster)
 	}
 	if c.Split != nil {
-		n += len(c.Split.Places)
+		n += len(c.Split.Buckets)
 	}
 	if d := c.Deletion; d != nil {
-		n += 3*number + len(d.Prefix) + len(d.Above) + len(d.Places)
+		n += 3*number + len(d.Prefix) + len(d.Above) + len(d.Buckets)
 	}
 	if c.Transaction != nil {
 		n += c.Transaction.size()

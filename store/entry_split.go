@@ -19,14 +19,14 @@ func appendSplitCommand(dst []byte, c *Command) []byte {
 		fallthrough
 	case CommandPlanSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.Parent))
-		return appendBytes(dst, s.Places)
+		return appendBytes(dst, s.Buckets)
 	case CommandAdvanceSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.NewShard))
 		return append(dst, byte(s.State))
 	case CommandSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.NewShard))
 		dst = binary.AppendUvarint(dst, uint64(s.Epoch))
-		return appendBytes(dst, s.Places)
+		return appendBytes(dst, s.Buckets)
 	}
 	return binary.AppendUvarint(dst, uint64(s.NewShard))
 }
@@ -39,14 +39,14 @@ func decodeSplitCommand(c *cursor, cmd *Command) {
 		s.Epoch = Epoch(c.uvarint())
 		fallthrough
 	case CommandPlanSplit:
-		s.Parent, s.Places = wire.Shard(c.uvarint32()), c.places()
+		s.Parent, s.Buckets = wire.Shard(c.uvarint32()), c.buckets()
 	case CommandAdvanceSplit:
 		s.NewShard, s.State = wire.Shard(c.uvarint32()), SplitState(c.byte())
 		if c.err == nil && (s.State < SplitPlanned || s.State > SplitDone) {
 			c.err = fmt.Errorf("unknown state %d of a split", s.State)
 		}
 	case CommandSplit:
-		s.NewShard, s.Epoch, s.Places = wire.Shard(c.uvarint32()), Epoch(c.uvarint()), c.places()
+		s.NewShard, s.Epoch, s.Buckets = wire.Shard(c.uvarint32()), Epoch(c.uvarint()), c.buckets()
 	default:
 		s.NewShard = wire.Shard(c.uvarint32())
 	}

@@ -113,7 +113,7 @@ func TestEntryFormat(t *testing.T) {
 		{Kind: CommandPut, Key: []byte("k"), Value: []byte("v"), TTL: 200},
 		{Kind: CommandIncrement, Key: []byte("k"), Step: -2},
 		{Kind: CommandSetExpiry, Key: []byte("k"), TTL: 1},
-		{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "p", Above: "q", Places: WholeSlots(0)}},
+		{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "p", Above: "q", Buckets: WholeSlots(0)}},
 	}
 	check(head + "05" + "03" +
 		"10" + "10" + "c801" + "00" + "016b" + "0176" +
@@ -121,9 +121,9 @@ func TestEntryFormat(t *testing.T) {
 		"14" + "10" + "01" + "00" + "016b" +
 		"15" + "0170" + "0171" + "04" + "000000ff")
 	e.Commands = []Command{
-		{Kind: CommandPlanSplit, Split: &Split{Parent: 200, Places: WholeSlots(0, 9, 255)}},
+		{Kind: CommandPlanSplit, Split: &Split{Parent: 200, Buckets: WholeSlots(0, 9, 255)}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 200, State: SplitHandedOver}},
-		{Kind: CommandSplit, Split: &Split{NewShard: 200, Epoch: 201, Places: WholeSlots(0, 9, 255)}},
+		{Kind: CommandSplit, Split: &Split{NewShard: 200, Epoch: 201, Buckets: WholeSlots(0, 9, 255)}},
 		{Kind: CommandReleaseSplit, Split: &Split{NewShard: 200}},
 	}
 	slots := "0c" + "000000ff" + "090009ff" + "ff00ffff"

@@ -22,9 +22,9 @@ func FuzzDecodeEntry(f *testing.F) {
 		{Kind: CommandInit, Identity: &id}, {Kind: CommandTermStart, Node: "n"}, put("k", "v").when(IfRevision, 3).under("i"),
 		del("k").under("i").in(7, 5), {Kind: CommandRegisterShard, Members: []Member{{"a", "b", "c"}}},
 		{Kind: CommandPrepareRestore, BaseRevision: 9}, {Kind: CommandRestore, Key: []byte("k"), Revision: 1, BaseRevision: 9},
-		{Kind: CommandPlanSplit, Split: &Split{Places: WholeSlots('a', 'b')}},
+		{Kind: CommandPlanSplit, Split: &Split{Buckets: WholeSlots('a', 'b')}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 1, State: SplitHandedOver}},
-		{Kind: CommandSplit, Split: &Split{NewShard: 1, Places: WholeSlots('a', 'b'), Epoch: 2}},
+		{Kind: CommandSplit, Split: &Split{NewShard: 1, Buckets: WholeSlots('a', 'b'), Epoch: 2}},
 		{Kind: CommandReleaseSplit, Split: &Split{NewShard: 1}},
 	} {
 		encoded := AppendEntry(nil, Entry{Time: 5, Stopwatch: Reading{1, 2}, Commands: []Command{c}})

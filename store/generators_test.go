@@ -43,9 +43,9 @@ var (
 		{Cluster: "c", ShardCount: 3, Shard: 1, SlotFunction: LastByte, IdempotencyBytes: 1000},
 		{Cluster: "c", ShardCount: 3, Shard: 3, SlotFunction: LastByte},
 	})
-	GenPlaces = rapid.SampledFrom([]PlaceSet{
-		WholeSlots('a'), WholeSlots('b', 0), WholeSlots('a', 'b', 'c'), WholeSlots('c', 'f', 'i'), WholeSlots(1, 4), "", AllPlaces(),
-		buckets('a', 0, 127), buckets('a', 128, 191).Union(buckets('b', 64, 255)), buckets('a', 192, 255).Union(WholeSlots('c')), buckets('a', 0, 60).Union(buckets(0xff, 0, 127)),
+	GenBuckets = rapid.SampledFrom([]BucketSet{
+		WholeSlots('a'), WholeSlots('b', 0), WholeSlots('a', 'b', 'c'), WholeSlots('c', 'f', 'i'), WholeSlots(1, 4), "", AllBuckets(),
+		bucketRange('a', 0, 127), bucketRange('a', 128, 191).Union(bucketRange('b', 64, 255)), bucketRange('a', 192, 255).Union(WholeSlots('c')), bucketRange('a', 0, 60).Union(bucketRange(0xff, 0, 127)),
 	})
 )
 
@@ -71,7 +71,7 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 			c.Key, c.Transaction = keys.Draw(t, "primary"), drawTransaction(t, c.Kind, keys)
 			c.IdempotencyKey = drawIdempotencyKey(t)
 		case CommandDeletePrefix:
-			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Places: GenPlaces.Draw(t, "slots")}
+			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Buckets: GenBuckets.Draw(t, "slots")}
 		default:
 			drawAdministration(t, &c)
 		}
@@ -154,11 +154,11 @@ func drawAdministration(t *rapid.T, c *Command) {
 	case CommandRegisterShard, CommandRegisterReadReplicas:
 		c.Shard, c.Members = shard, pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
 	case CommandPlanSplit:
-		c.Split = &Split{Parent: shard, Places: GenPlaces.Draw(t, "slots")}
+		c.Split = &Split{Parent: shard, Buckets: GenBuckets.Draw(t, "slots")}
 	case CommandPlanAutomaticSplit:
-		c.Split = &Split{Parent: shard, Places: GenPlaces.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2)}
+		c.Split = &Split{Parent: shard, Buckets: GenBuckets.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2)}
 	case CommandSplit:
-		c.Split = &Split{NewShard: shard, Places: GenPlaces.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
+		c.Split = &Split{NewShard: shard, Buckets: GenBuckets.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
 	case CommandAdvanceSplit:
 		c.Split = &Split{NewShard: shard, State: pick(t, "state", SplitHandedOver, SplitDone, SplitPlanned)}
 	case CommandReleaseSplit:

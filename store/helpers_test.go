@@ -61,11 +61,13 @@ func splitting(newShard wire.Shard, epoch Epoch, slots ...Slot) Command {
 	return dividing(newShard, epoch, WholeSlots(slots...))
 }
 
-func buckets(s Slot, first, last uint8) PlaceSet { return PlaceRange(s.Place(first), s.Place(last)) }
+func bucketRange(s Slot, first, last uint8) BucketSet {
+	return BucketRange(s.Bucket(first), s.Bucket(last))
+}
 
 // dividing hands any places to a new shard.
-func dividing(newShard wire.Shard, epoch Epoch, places PlaceSet) Command {
-	return Command{Kind: CommandSplit, Split: &Split{NewShard: newShard, Epoch: epoch, Places: places}}
+func dividing(newShard wire.Shard, epoch Epoch, buckets BucketSet) Command {
+	return Command{Kind: CommandSplit, Split: &Split{NewShard: newShard, Epoch: epoch, Buckets: buckets}}
 }
 
 func (c Command) when(condition Condition, revision Revision) Command {

@@ -38,9 +38,9 @@ func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 	return r
 }
 
-// unlessRepeated returns refusal, unless the transaction was refused because of locked keys and has
+// replayOrRefuse returns refusal, unless the transaction was refused because of locked keys and has
 // already been executed under its idempotency key. In that case it returns the stored result.
-func (m *StateMachine) unlessRepeated(c *Command, refusal Result) Result {
+func (m *StateMachine) replayOrRefuse(c *Command, refusal Result) Result {
 	if refusal.Code != Locked || c.IdempotencyKey == "" {
 		return refusal
 	}

@@ -38,7 +38,7 @@ type modelTest struct {
 	commands *rapid.Generator[store.Command]
 	log      []commitlog.Step
 	held     *held
-	prepared store.PlaceSet
+	prepared store.BucketSet
 }
 
 // held is an older view, with the content that it must keep.
@@ -147,21 +147,21 @@ func (r *modelTest) hold(t *rapid.T) {
 
 // prepareSplit must have no effect that anybody can see.
 func (r *modelTest) prepareSplit(t *rapid.T) {
-	r.prepared = r.drawPlaces(t)
+	r.prepared = r.drawBuckets(t)
 	r.machine.PrepareSplit(r.prepared)
 }
 
-func (r *modelTest) drawPlaces(t *rapid.T) store.PlaceSet {
+func (r *modelTest) drawBuckets(t *rapid.T) store.BucketSet {
 	if r.prepared != "" && rapid.Bool().Draw(t, "as prepared") {
 		return r.prepared
 	}
-	return store.GenPlaces.Draw(t, "places")
+	return store.GenBuckets.Draw(t, "places")
 }
 
 // split tries to hand over some places. The test goes on with either shard.
 func (r *modelTest) split(t *rapid.T) {
 	shard := wire.Shard(10 + len(r.log))
-	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Places: r.drawPlaces(t)}})
+	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Buckets: r.drawBuckets(t)}})
 	if child, isMade := r.model.SplitSnapshots[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
 		splitSnapshots := r.machine.View().SplitSnapshots()
 		r.use(t, store.NewFromSplitSnapshot(splitSnapshots[len(splitSnapshots)-1]))
@@ -181,13 +181,13 @@ func (r *modelTest) check(t *rapid.T) {
 	}
 	must(t, "S1: an older view", commitlog.CompareState(h.view, h.model))
 	if changes, areKept := now.ChangesAfter(h.view); areKept && h.of == r.machine {
-		h.checkChanges(t, changes, store.AllPlaces())
+		h.checkChanges(t, changes, store.AllBuckets())
 	}
-	if changes, areKept := now.ChangesSince(h.view.Revision(), store.Keys{IsPrefix: true}, now.Places()); areKept {
-		h.checkChanges(t, changes, now.Places())
+	if changes, areKept := now.ChangesSince(h.view.Revision(), store.Keys{IsPrefix: true}, now.Buckets()); areKept {
+		h.checkChanges(t, changes, now.Buckets())
 	}
 	for _, c := range h.changes {
-		changes, areKept := now.ChangesSince(h.view.Revision(), store.Keys{Start: []byte(c.Key)}, now.Places())
+		changes, areKept := now.ChangesSince(h.view.Revision(), store.Keys{Start: []byte(c.Key)}, now.Buckets())
 		if areKept && len(changes) == 0 && now.Owns([]byte(c.Key)) {
 			t.Fatalf("the change %+v is skipped", c)
 		}
@@ -195,8 +195,8 @@ func (r *modelTest) check(t *rapid.T) {
 }
 
 // checkChanges compares what a watcher of some places gets with the changes of the model.
-func (h *held) checkChanges(t *rapid.T, got []*store.Change, places store.PlaceSet) {
-	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool { return !places.Has(store.PlaceOf([]byte(c.Key))) })
+func (h *held) checkChanges(t *rapid.T, got []*store.Change, buckets store.BucketSet) {
+	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool { return !buckets.Has(store.BucketOf([]byte(c.Key))) })
 	if len(got) != len(want) {
 		t.Fatalf("%d changes, want %+v", len(got), want)
 	}

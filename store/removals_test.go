@@ -59,11 +59,11 @@ func TestManyGroupsOfRemovedKeysCoverOtherKeys(t *testing.T) {
 }
 
 func TestRemovedKeyOfADividedSlotIsNotSkipped(t *testing.T) {
-	m, leaving := started(t, identity(LastByte)), PlaceOf([]byte("2a"))
+	m, leaving := started(t, identity(LastByte)), BucketOf([]byte("2a"))
 	do(t, m, 1, put("1a", "x"), put("2a", "x"))
 	position := m.View().Revision()
 	do(t, m, 1, del("1a"), del("2a"))
-	do(t, m, 1, dividing(1, 2, PlaceRange(leaving, leaving)))
+	do(t, m, 1, dividing(1, 2, BucketRange(leaving, leaving)))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	for key, v := range map[string]*View{"1a": m.View(), "2a": child.View()} {
 		if isSkipped(v, position, Keys{Start: []byte(key)}) {

@@ -68,11 +68,11 @@ func (m *StateMachine) restore(c *Command, r *Result) {
 	}
 	r.Revision = c.Revision
 	if r.Code == Created {
-		place := s.rows.locate(c.Key)
-		*place = newRow(c.Key, c.Value, c.Revision, c.Revision, m.clock, m.state.expiryFor(c))
-		m.state.add(s, *place)
+		location := s.rows.locate(c.Key)
+		*location = newRow(c.Key, c.Value, c.Revision, c.Revision, m.clock, m.state.expiryFor(c))
+		m.state.add(s, *location)
 		s.removals = removals{since: m.state.countChange()}
-		m.recordChange(Change{Kind: Stored, Slot: r.Slot, row: *place})
+		m.recordChange(Change{Kind: Stored, Slot: r.Slot, row: *location})
 	}
 }
 

@@ -34,13 +34,13 @@ var genTreeKey = rapid.Custom(func(t *rapid.T) string {
 })
 
 func (r *treeTest) put(t testingT, key string) {
-	place := r.tree.locate([]byte(key))
+	location := r.tree.locate([]byte(key))
 	old, present := r.model[key]
-	if (*place != nil) != present || (present && (*place).revision() != old) {
-		t.Fatalf("the place of %q holds %v, want revision %d", key, *place, old)
+	if (*location != nil) != present || (present && (*location).revision() != old) {
+		t.Fatalf("the place of %q holds %v, want revision %d", key, *location, old)
 	}
 	r.next++
-	*place = newRow([]byte(key), []byte("value"), r.next, 1, 2, 0)
+	*location = newRow([]byte(key), []byte("value"), r.next, 1, 2, 0)
 	r.model[key] = r.next
 }
 

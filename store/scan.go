@@ -56,7 +56,7 @@ func (v *View) MayHaveChanged(s Selection, after Revision) bool {
 			return true
 		}
 	}
-	changes, complete := v.ChangesSince(after, Keys{Start: s.Prefix, IsPrefix: true}, v.Places())
+	changes, complete := v.ChangesSince(after, Keys{Start: s.Prefix, IsPrefix: true}, v.Buckets())
 	return !complete || slices.ContainsFunc(changes, func(c *Change) bool { return keys.Has(c.Key()) })
 }
 

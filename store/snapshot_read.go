@@ -126,7 +126,7 @@ func (b *builder) readHeader() error {
 		return err
 	}
 	if st.identity == nil {
-		if st.ownership.places != "" || b.header.slots > 0 || b.header.splitSnapshots > 0 {
+		if st.ownership.buckets != "" || b.header.slots > 0 || b.header.splitSnapshots > 0 {
 			return fmt.Errorf("%w: it has slots, but no identity", ErrSnapshot)
 		}
 		return nil
@@ -144,18 +144,18 @@ func (b *builder) table() error {
 	}
 	t := &Table{Epoch: Epoch(c.uvarint()), Version: c.uvarint(), Shards: map[wire.Shard][]Member{}}
 	for s := range wire.Shard(c.count(2)) {
-		if t.Places = append(t.Places, c.places()); c.flag() {
+		if t.Buckets = append(t.Buckets, c.buckets()); c.flag() {
 			t.Shards[s] = decodeMembers(&c)
 		}
 	}
 	for range c.count(5 + rangeBytes) {
 		s := Split{Parent: wire.Shard(c.uvarint32()), NewShard: wire.Shard(c.uvarint32()), Epoch: Epoch(c.uvarint())}
-		s.State, s.Places = SplitState(c.byte()), c.places()
+		s.State, s.Buckets = SplitState(c.byte()), c.buckets()
 		if t.Splits = append(t.Splits, s); max(s.Parent, s.NewShard) >= t.next() {
 			c.fail()
 		}
 	}
-	if t.next() > MaxShards || !CoversAllPlaces(t.Places) {
+	if t.next() > MaxShards || !CoversAllBuckets(t.Buckets) {
 		c.fail()
 	}
 	decodeNodes(&c, t)
@@ -181,7 +181,7 @@ func (b *builder) slot(last int) (Slot, error) {
 		return 0, err
 	}
 	empty := revision == 0 && rows == 0 && idempotencyRows == 0 && locks == 0 && decisions == 0
-	if int(number) <= last || empty || b.state.ownership.places.InSlot(number) == "" || revision > b.state.revision {
+	if int(number) <= last || empty || b.state.ownership.buckets.InSlot(number) == "" || revision > b.state.revision {
 		return 0, fmt.Errorf("%w: slot %d is malformed or in the wrong order", ErrSnapshot, number)
 	}
 	s.revision = revision

@@ -29,7 +29,7 @@ func (b *builder) child() error {
 		return err
 	}
 	p := newSplitSnapshot(index, term, first.state)
-	if p.Places != b.state.ownership.HandedTo(p.NewShard) {
+	if p.Buckets != b.state.ownership.HandedTo(p.NewShard) {
 		return fmt.Errorf("%w: the split snapshot of shard %d has the wrong buckets", ErrSnapshot, p.NewShard)
 	}
 	b.before += p.Bytes()
@@ -42,7 +42,7 @@ func (b *builder) child() error {
 // has read.
 func (b *builder) fits(child *builder) bool {
 	st := child.state
-	if st.identity == nil || child.header.splitSnapshots > 0 || st.ownership.places == "" {
+	if st.identity == nil || child.header.splitSnapshots > 0 || st.ownership.buckets == "" {
 		return false
 	}
 	identity := *b.state.identity

@@ -29,14 +29,14 @@ func variedIdentity() Identity {
 // both kinds of rows, empty and large values, full frames.
 func varied(tb testingT, large bool) *StateMachine {
 	m := started(tb, variedIdentity())
-	m.state.ownership = newOwnership(m.View().Places().Union(WholeSlots('b', 'c', 'd', 'e', 'f', 'z')), 1, nil)
+	m.state.ownership = newOwnership(m.View().Buckets().Union(WholeSlots('b', 'c', 'd', 'e', 'f', 'z')), 1, nil)
 	configure(m, "n1", "n2", "n3")
 	do(tb, m, 1000, Command{Kind: CommandRegisterShard, Shard: 1, Members: []Member{{"n", "p:1", "a:1"}, {"o", "p:2", "a:2"}}},
 		put("b", "").under("i1"), put("xb", "value"), put("b", "two").under("i2"), del("absent b").under("i3"), put("\x00", "\x00"))
 	do(tb, m, 1001, del("xb"), put("f", strings.Repeat("f", 200)), put("c", "moves").under("i1"), put("xc", "").under("i2"), del("xc"))
-	do(tb, m, 1002, splitting(65, 2, 'c', 'd'), dividing(64, 3, WholeSlots(64).Union(buckets('f', 0, 9))),
-		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 0, Places: WholeSlots(0, 64)}},
-		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 1, Places: WholeSlots(1)}},
+	do(tb, m, 1002, splitting(65, 2, 'c', 'd'), dividing(64, 3, WholeSlots(64).Union(bucketRange('f', 0, 9))),
+		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 0, Buckets: WholeSlots(0, 64)}},
+		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 1, Buckets: WholeSlots(1)}},
 		Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 64, State: SplitHandedOver}})
 	if large {
 		var commands []Command
@@ -70,7 +70,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 				t.Errorf("restored %+v, was %+v", w.totals, v.totals)
 			}
 			for s := range SlotCount {
-				if v.Places() != w.Places() || v.SlotRevision(Slot(s)) != w.SlotRevision(Slot(s)) {
+				if v.Buckets() != w.Buckets() || v.SlotRevision(Slot(s)) != w.SlotRevision(Slot(s)) {
 					t.Errorf("slot %d differs", s)
 				}
 			}
@@ -126,7 +126,7 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		"row newer than slot":   func(m *StateMachine) { forgeRow(m, "xb", 9, 1) },
 		"slot newer than shard": func(m *StateMachine) { m.state.revision = 1 },
 		"row of a bucket that is gone": func(m *StateMachine) {
-			m.state.ownership = m.state.ownership.after(handover{70, PlaceRange(PlaceOf([]byte("b")), PlaceOf([]byte("b")))})
+			m.state.ownership = m.state.ownership.after(handover{70, BucketRange(BucketOf([]byte("b")), BucketOf([]byte("b")))})
 		},
 		"row with no revision":            func(m *StateMachine) { forgeRow(m, "xb", 0, 0) },
 		"created after written":           func(m *StateMachine) { forgeRow(m, "xb", 1, 2) },
@@ -135,7 +135,7 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		"keys":                            func(m *StateMachine) { m.state.keys++ },
 		"data bytes":                      func(m *StateMachine) { m.state.dataBytes++ },
 		"idempotency rows":                func(m *StateMachine) { m.state.idempotencyRows-- },
-		"owned by two":                    func(m *StateMachine) { m.state.ownership.handovers[1].Places = WholeSlots('b') },
+		"owned by two":                    func(m *StateMachine) { m.state.ownership.handovers[1].Buckets = WholeSlots('b') },
 		"handed to nobody":                func(m *StateMachine) { m.state.ownership.handovers[0].NewShard = 0 },
 		"split snapshot of another shard": func(m *StateMachine) { m.state.ownership.handovers[0].NewShard = 66 },
 		"split snapshots out of order":    func(m *StateMachine) { slices.Reverse(m.state.splitSnapshots) },

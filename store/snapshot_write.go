@@ -61,7 +61,7 @@ func (f *frameWriter) flag(is bool) {
 	}
 }
 
-func (f *frameWriter) places(set PlaceSet) { f.b = appendBytes(f.b, set) }
+func (f *frameWriter) buckets(set BucketSet) { f.b = appendBytes(f.b, set) }
 
 // state writes everything between the magic and the end.
 func (f *frameWriter) state(v *View) {
@@ -121,7 +121,7 @@ func (f *frameWriter) table(t *Table) {
 	f.numbers(uint64(t.Epoch), t.Version)
 	f.numbers(uint64(t.next()))
 	for s := range t.next() {
-		f.places(t.Places[s])
+		f.buckets(t.Buckets[s])
 		members, registered := t.Shards[s]
 		if !registered {
 			f.b = append(f.b, 0)
@@ -133,7 +133,7 @@ func (f *frameWriter) table(t *Table) {
 	for _, s := range t.Splits {
 		f.numbers(uint64(s.Parent), uint64(s.NewShard), uint64(s.Epoch))
 		f.b = append(f.b, byte(s.State))
-		f.places(s.Places)
+		f.buckets(s.Buckets)
 	}
 	f.b = appendTableOptions(appendTokens(appendNodes(f.b, t), t), t)
 	f.end()

@@ -19,14 +19,14 @@ import (
 // Split describes the handover of buckets from a shard to a new shard. Each split command uses some
 // of the fields:
 //
-//	CommandPlanSplit           Parent, Places
-//	CommandPlanAutomaticSplit  Parent, Places, and the Epoch of the table on which the decision was based
-//	CommandSplit               NewShard, Places, Epoch
+//	CommandPlanSplit           Parent, Buckets
+//	CommandPlanAutomaticSplit  Parent, Buckets, and the Epoch of the table on which the decision was based
+//	CommandSplit               NewShard, Buckets, Epoch
 //	CommandAdvanceSplit        NewShard, State
 //	CommandReleaseSplit        NewShard
 type Split struct {
 	Parent, NewShard wire.Shard
-	Places           PlaceSet
+	Buckets          BucketSet
 	Epoch            Epoch // the epoch from which the new shard owns the buckets
 	State            SplitState
 }
@@ -44,11 +44,11 @@ const (
 // maySplit reports whether this shard can execute the split s.
 func (st *state) maySplit(s *Split) bool {
 	isNew := uint32(s.NewShard) >= st.identity.ShardCount && s.NewShard < MaxShards && s.NewShard != st.identity.Shard
-	return isNew && st.ownership.since < s.Epoch && mayLeave(s.Places, st.ownership.places)
+	return isNew && st.ownership.since < s.Epoch && mayLeave(s.Buckets, st.ownership.buckets)
 }
 
 // mayLeave reports whether leaving is a non-empty proper subset of owned.
-func mayLeave(leaving, owned PlaceSet) bool {
+func mayLeave(leaving, owned BucketSet) bool {
 	return leaving != "" && leaving != owned && leaving.Without(owned) == ""
 }
 
@@ -56,7 +56,7 @@ func mayLeave(leaving, owned PlaceSet) bool {
 // has to divide a slot that PrepareSplit has not prepared.
 func (m *StateMachine) split(s *Split) Code {
 	if done := m.state.ownership.HandedTo(s.NewShard); done != "" {
-		if done == s.Places {
+		if done == s.Buckets {
 			return OK
 		}
 		return SplitRefused

@@ -105,7 +105,7 @@ func (c *splitCluster) owner(t *rapid.T, key []byte) (owner wire.Shard, live boo
 		if g := c.groups[s]; g.replicas[0] != nil && g.replicas[0].View().Owns(key) {
 			owner, live = s, true
 			owners++
-		} else if g.replicas[0] == nil && c.child(s, 0) != nil && c.child(s, 0).Places.Has(PlaceOf(key)) {
+		} else if g.replicas[0] == nil && c.child(s, 0) != nil && c.child(s, 0).Buckets.Has(BucketOf(key)) {
 			owner = s
 			owners++
 		}
@@ -223,11 +223,11 @@ func (c *splitCluster) table() Table {
 func (c *splitCluster) plan(t *rapid.T) {
 	s := Split{Parent: c.live(t)}
 	for slot := Slot('a'); slot <= 'f'; slot++ {
-		s.Places = s.Places.Union(pick(t, "leaves", "", WholeSlots(slot), buckets(slot, 0, 127), buckets(slot, 64, 191)))
+		s.Buckets = s.Buckets.Union(pick(t, "leaves", "", WholeSlots(slot), bucketRange(slot, 0, 127), bucketRange(slot, 64, 191)))
 	}
-	s.Places = s.Places.Intersection(c.table().Places[s.Parent])
+	s.Buckets = s.Buckets.Intersection(c.table().Buckets[s.Parent])
 	busy := slices.ContainsFunc(c.table().Splits, func(other Split) bool { return other.Parent == s.Parent || other.NewShard == s.Parent })
-	if busy || s.Places == "" || s.Places == c.table().Places[s.Parent] {
+	if busy || s.Buckets == "" || s.Buckets == c.table().Buckets[s.Parent] {
 		t.Skip("cannot split")
 	}
 	r := c.manage(t, 0, CommandPlanSplit, s)

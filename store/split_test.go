@@ -10,7 +10,7 @@ import (
 )
 
 // slotsOfShard returns the slots that a shard owns when a cluster of so many shards is created.
-func slotsOfShard(shard wire.Shard, shards int) PlaceSet {
+func slotsOfShard(shard wire.Shard, shards int) BucketSet {
 	var slots []Slot
 	for s := int(shard); s < SlotCount; s += shards {
 		slots = append(slots, Slot(s))
@@ -25,21 +25,21 @@ func TestSplitIsRefused(t *testing.T) {
 		split Split
 		want  Code
 	}{
-		"good":                      {Split{NewShard: 6, Epoch: 5, Places: WholeSlots(1, 4)}, OK},
-		"part of a slot":            {Split{NewShard: 6, Epoch: 5, Places: buckets(4, 9, 9)}, OK},
-		"a bucket that is gone":     {Split{NewShard: 6, Epoch: 5, Places: buckets(7, 9, 9)}, SplitRefused},
-		"too many shards":           {Split{NewShard: MaxShards, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
-		"repeated":                  {Split{NewShard: 5, Epoch: 4, Places: WholeSlots(7)}, OK},
+		"good":                      {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 4)}, OK},
+		"part of a slot":            {Split{NewShard: 6, Epoch: 5, Buckets: bucketRange(4, 9, 9)}, OK},
+		"a bucket that is gone":     {Split{NewShard: 6, Epoch: 5, Buckets: bucketRange(7, 9, 9)}, SplitRefused},
+		"too many shards":           {Split{NewShard: MaxShards, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
+		"repeated":                  {Split{NewShard: 5, Epoch: 4, Buckets: WholeSlots(7)}, OK},
 		"no slot":                   {Split{NewShard: 6, Epoch: 5}, SplitRefused},
-		"slot of another shard":     {Split{NewShard: 6, Epoch: 5, Places: WholeSlots(1, 2)}, SplitRefused},
-		"slot that is gone":         {Split{NewShard: 6, Epoch: 5, Places: WholeSlots(1, 7)}, SplitRefused},
-		"all slots":                 {Split{NewShard: 6, Epoch: 9, Places: slotsOfShard(1, 3).Without(WholeSlots(7))}, SplitRefused},
-		"epoch of the slot":         {Split{NewShard: 6, Epoch: 1, Places: WholeSlots(1)}, SplitRefused},
-		"to itself":                 {Split{NewShard: 1, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
-		"to shard 0":                {Split{NewShard: 0, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
-		"to a first shard":          {Split{NewShard: 2, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
-		"repeated with more slots":  {Split{NewShard: 5, Epoch: 5, Places: WholeSlots(1, 7)}, SplitRefused},
-		"repeated with other slots": {Split{NewShard: 5, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
+		"slot of another shard":     {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 2)}, SplitRefused},
+		"slot that is gone":         {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 7)}, SplitRefused},
+		"all slots":                 {Split{NewShard: 6, Epoch: 9, Buckets: slotsOfShard(1, 3).Without(WholeSlots(7))}, SplitRefused},
+		"epoch of the slot":         {Split{NewShard: 6, Epoch: 1, Buckets: WholeSlots(1)}, SplitRefused},
+		"to itself":                 {Split{NewShard: 1, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
+		"to shard 0":                {Split{NewShard: 0, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
+		"to a first shard":          {Split{NewShard: 2, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
+		"repeated with more slots":  {Split{NewShard: 5, Epoch: 5, Buckets: WholeSlots(1, 7)}, SplitRefused},
+		"repeated with other slots": {Split{NewShard: 5, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
 		"repeated without slots":    {Split{NewShard: 5, Epoch: 5}, SplitRefused},
 	}
 	for name, test := range tests {
@@ -102,8 +102,8 @@ func TestNewShardGoesOn(t *testing.T) {
 	do(t, m, 9000, put("b", "2"))
 
 	child := m.View().SplitSnapshots()[0]
-	if child.NewShard != 4 || child.Places != WholeSlots('a') || child.Epoch() != 9 || child.Index != 4 || child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
-		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v", child.NewShard, child.Places, child.Epoch(), child.Index, child.Term, child.Members)
+	if child.NewShard != 4 || child.Buckets != WholeSlots('a') || child.Epoch() != 9 || child.Index != 4 || child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
+		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v", child.NewShard, child.Buckets, child.Epoch(), child.Index, child.Term, child.Members)
 	}
 	b := NewFromSplitSnapshot(child)
 	v := b.View()
@@ -180,7 +180,7 @@ func TestDigestCoversParts(t *testing.T) {
 	whole := digest(func(*SplitSnapshot) {})
 	for name, change := range map[string]func(p *SplitSnapshot){
 		"lost": func(p *SplitSnapshot) { p.NewShard = 0 }, "other index": func(p *SplitSnapshot) { p.Index++ },
-		"other slots": func(p *SplitSnapshot) { p.Places = WholeSlots('a', 'b') },
+		"other slots": func(p *SplitSnapshot) { p.Buckets = WholeSlots('a', 'b') },
 	} {
 		if digest(change) == whole {
 			t.Errorf("%s: the digest is the same", name)

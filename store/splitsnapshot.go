@@ -12,7 +12,7 @@ import (
 // changes, and all its fields are read only.
 type SplitSnapshot struct {
 	NewShard    wire.Shard
-	Places      PlaceSet
+	Buckets     BucketSet
 	Index, Term uint64   // of the split in the log of the parent
 	Members     []string // the voters of the parent at that index
 
@@ -36,9 +36,9 @@ func splitSnapshotBytes(splitSnapshots []*SplitSnapshot) (n uint64) {
 
 // newSplitSnapshot makes a split snapshot from the first state of a new shard.
 func newSplitSnapshot(index, term uint64, st *state) *SplitSnapshot {
-	places := st.ownership.places
-	view, usage := emptyView().next(st, slices.Collect(places.Slots)), st.usage
-	return &SplitSnapshot{NewShard: st.identity.Shard, Places: places, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
+	buckets := st.ownership.buckets
+	view, usage := emptyView().next(st, slices.Collect(buckets.Slots)), st.usage
+	return &SplitSnapshot{NewShard: st.identity.Shard, Buckets: buckets, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
 }
 
 // cut removes the buckets of a split from the state machine, and returns their content as a split
@@ -53,16 +53,16 @@ func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 		position: position{index: 1, term: 1, time: m.state.time}, revisions: m.state.forChild(m.state.identity.Shard),
 		identity: &identity, epoch: s.Epoch, configuration: Configuration{Index: 1, Voters: m.state.configuration.Voters}, inherited: m.state.inherited + m.state.index,
 	}
-	first.ownership = newOwnership(s.Places, s.Epoch, nil)
-	staying := m.state.ownership.places.Without(s.Places)
-	for slot := range s.Places.Slots {
+	first.ownership = newOwnership(s.Buckets, s.Epoch, nil)
+	staying := m.state.ownership.buckets.Without(s.Buckets)
+	for slot := range s.Buckets.Slots {
 		if staying.InSlot(slot) == "" {
 			m.moveSlot(slot, first)
 		} else {
-			m.divideSlot(slot, s.Places.InSlot(slot), first)
+			m.divideSlot(slot, s.Buckets.InSlot(slot), first)
 		}
 	}
-	m.state.ownership = m.state.ownership.after(handover{s.NewShard, s.Places})
+	m.state.ownership = m.state.ownership.after(handover{s.NewShard, s.Buckets})
 	first.hiddenUpTo = m.state.hiddenUpTo
 	child := newSplitSnapshot(m.state.index, m.state.term, first)
 	child.view.changes = m.changes.end()
@@ -80,7 +80,7 @@ func (m *StateMachine) moveSlot(slot Slot, to *state) {
 }
 
 // divideSlot hands some buckets of a slot to a new shard.
-func (m *StateMachine) divideSlot(slot Slot, leaving PlaceSet, to *state) {
+func (m *StateMachine) divideSlot(slot Slot, leaving BucketSet, to *state) {
 	from := m.touch(slot)
 	d := m.prepared.Load().divide(slot, freeze(from), leaving)
 	*from, to.slots[slot] = d.complete(d.stays), d.complete(d.leaves)
@@ -100,7 +100,7 @@ func NewFromSplitSnapshot(p *SplitSnapshot) *StateMachine {
 		position: v.position, totals: v.totals, revisions: v.revisions, identity: v.identity, epoch: v.epoch, ownership: v.ownership, hiddenUpTo: v.hiddenUpTo,
 		inherited: v.inherited, configuration: v.configuration, usage: p.usage.clone(), // nextExpiry stays 0, so the first entry checks for expired rows
 	}
-	for s := range p.Places.Slots {
+	for s := range p.Buckets.Slots {
 		*m.touch(s) = v.slot(s).fork()
 	}
 	m.changes.before = v.changes
@@ -126,5 +126,5 @@ func (p *SplitSnapshot) digest() sum {
 	for _, n := range []uint64{uint64(p.NewShard), p.Index, p.Term, uint64(p.view.epoch), p.view.time} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	return rowSum(append(b, p.Places...)).plus(p.view.total())
+	return rowSum(append(b, p.Buckets...)).plus(p.view.total())
 }

@@ -98,8 +98,8 @@ func TestShardIsInitialisedOnce(t *testing.T) {
 	if r := do(t, m, 5, Command{Kind: CommandInit, Identity: &other})[0]; r.Code != IdentityMismatch {
 		t.Errorf("another init: %v", r.Code)
 	}
-	if v := m.View(); v.Places() != slotsOfShard(1, 3) || v.Ownership().Since() != 1 {
-		t.Errorf("it owns %v since epoch %d", v.Places(), v.Ownership().Since())
+	if v := m.View(); v.Buckets() != slotsOfShard(1, 3) || v.Ownership().Since() != 1 {
+		t.Errorf("it owns %v since epoch %d", v.Buckets(), v.Ownership().Since())
 	}
 	// 97 % 3 = 1, 98 % 3 = 2
 	if a, b := do(t, m, 5, put("user:a", ""))[0], do(t, m, 5, put("user:b", ""))[0]; a.Code != Created || b.Code != NotOwner {
@@ -115,8 +115,8 @@ func TestOwnershipDecidesReadsAndWrites(t *testing.T) {
 		v, rows := m.View(), 0
 		_, found := v.Get([]byte("ka"))
 		v.Scan(Selection{}, func([]byte, Row) bool { rows++; return true })
-		if found || rows != 1 || v.Owns([]byte("ka")) || v.Ownership().MovedTo(PlaceOf([]byte("ka"))) != 7 || !v.Owns([]byte("kb")) {
-			t.Errorf("found %v, %d rows, it owns %v", found, rows, v.Places())
+		if found || rows != 1 || v.Owns([]byte("ka")) || v.Ownership().MovedTo(BucketOf([]byte("ka"))) != 7 || !v.Owns([]byte("kb")) {
+			t.Errorf("found %v, %d rows, it owns %v", found, rows, v.Buckets())
 		}
 		want := Result{Code: NotOwner, Slot: 'a', Shard: 7, Epoch: 2}
 		if r := do(t, m, 1, put("ka", "2").under("i"))[0]; r != want || m.View().IdempotencyRows("i") != nil {
@@ -133,7 +133,7 @@ func TestSlotTableListsRegisteredShards(t *testing.T) {
 	if !ok || table.Epoch != 1 || table.Version != 1 || len(table.Shards) != 0 {
 		t.Fatalf("table after init: %v %+v", ok, table)
 	}
-	if got := fmt.Sprint(table.Places); got != "[0-255:0-85 0-255:86-170 0-255:171-255]" {
+	if got := fmt.Sprint(table.Buckets); got != "[0-255:0-85 0-255:86-170 0-255:171-255]" {
 		t.Errorf("the shards have %s", got)
 	}
 	register := func(shard wire.Shard, version uint64, code Code, members ...Member) {
@@ -176,8 +176,8 @@ func TestSlotFunctions(t *testing.T) {
 			t.Errorf("%s is read as %v, %v", name, f, err)
 		}
 		for _, count := range []uint32{1, 2, 3, 100, 255, MaxShards} {
-			if places := f.FirstPlaces(count); !CoversAllPlaces(places) || slices.Contains(places, "") {
-				t.Errorf("%s gives %d shards %v", name, count, places)
+			if buckets := f.FirstBuckets(count); !CoversAllBuckets(buckets) || slices.Contains(buckets, "") {
+				t.Errorf("%s gives %d shards %v", name, count, buckets)
 			}
 		}
 	}

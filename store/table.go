@@ -12,10 +12,10 @@ import (
 type Table struct {
 	Epoch   Epoch  // starts at 1; the highest epoch of any split that was handed over in this table
 	Version uint64 // starts at 1 and counts every change, including changes of members
-	// Places holds the buckets of each shard, indexed by shard number. A shard whose split is only
+	// Buckets holds the buckets of each shard, indexed by shard number. A shard whose split is only
 	// planned has no buckets yet. Read only.
-	Places []PlaceSet
-	Shards map[wire.Shard][]Member // the members of each shard that has registered; read only
+	Buckets []BucketSet
+	Shards  map[wire.Shard][]Member // the members of each shard that has registered; read only
 	// ReadReplicas lists, by shard, the read replicas that have caught up. Shards without any have
 	// no entry. Read only.
 	ReadReplicas map[wire.Shard][]Member
@@ -28,11 +28,11 @@ type Table struct {
 }
 
 func initialTable(id *Identity) *Table {
-	return &Table{Epoch: 1, Version: 1, Shards: map[wire.Shard][]Member{}, Settings: DefaultSettings(), Places: id.SlotFunction.FirstPlaces(id.ShardCount)}
+	return &Table{Epoch: 1, Version: 1, Shards: map[wire.Shard][]Member{}, Settings: DefaultSettings(), Buckets: id.SlotFunction.FirstBuckets(id.ShardCount)}
 }
 
 // next is the number of the next new shard.
-func (t *Table) next() wire.Shard { return wire.Shard(len(t.Places)) }
+func (t *Table) next() wire.Shard { return wire.Shard(len(t.Buckets)) }
 
 // changesTable reports whether the command is for the table of shard 0.
 func (k CommandKind) changesTable() bool {

@@ -8,25 +8,25 @@ import (
 
 // mayPlan reports whether parent may hand over the given buckets. It must keep at least one bucket,
 // and must not be involved in another unfinished split.
-func (t *Table) mayPlan(parent wire.Shard, places PlaceSet) bool {
+func (t *Table) mayPlan(parent wire.Shard, buckets BucketSet) bool {
 	busy := slices.ContainsFunc(t.Splits, func(s Split) bool { return s.Parent == parent || s.NewShard == parent })
-	return !busy && parent < t.next() && t.next() < MaxShards && mayLeave(places, t.Places[parent])
+	return !busy && parent < t.next() && t.next() < MaxShards && mayLeave(buckets, t.Buckets[parent])
 }
 
 // planSplit executes CommandPlanSplit. The result has the number of the new shard and the epoch of
 // the split. Neither is ever given out again.
 func (t *Table) planSplit(s *Split) (*Table, Result) {
-	if !t.mayPlan(s.Parent, s.Places) {
+	if !t.mayPlan(s.Parent, s.Buckets) {
 		return t, Result{Code: SplitRefused}
 	}
-	planned := Split{Parent: s.Parent, NewShard: t.next(), Places: s.Places, Epoch: t.Epoch, State: SplitPlanned}
+	planned := Split{Parent: s.Parent, NewShard: t.next(), Buckets: s.Buckets, Epoch: t.Epoch, State: SplitPlanned}
 	for _, other := range t.Splits {
 		planned.Epoch = max(planned.Epoch, other.Epoch)
 	}
 	planned.Epoch++
 	changed := *t
 	changed.Version++
-	changed.Places = append(slices.Clone(t.Places), "")
+	changed.Buckets = append(slices.Clone(t.Buckets), "")
 	changed.Splits = append(slices.Clone(t.Splits), planned)
 	return &changed, Result{Code: OK, Shard: planned.NewShard, Epoch: planned.Epoch}
 }
@@ -71,8 +71,8 @@ func (t *Table) handedOver(at int) *Table {
 	if _, registered := t.Shards[split.NewShard]; known && !registered {
 		changed = *t.with(split.NewShard, members)
 	}
-	changed.Places = slices.Clone(t.Places)
-	changed.Places[split.Parent], changed.Places[split.NewShard] = t.Places[split.Parent].Without(split.Places), split.Places
+	changed.Buckets = slices.Clone(t.Buckets)
+	changed.Buckets[split.Parent], changed.Buckets[split.NewShard] = t.Buckets[split.Parent].Without(split.Buckets), split.Buckets
 	changed.Version = t.Version + 1
 	changed.Epoch = max(t.Epoch, split.Epoch)
 	changed.Splits = slices.Clone(t.Splits)

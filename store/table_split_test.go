@@ -11,9 +11,9 @@ import (
 func TestSplitInTheTable(t *testing.T) {
 	m := started(t, Identity{Cluster: "c", ShardCount: 3, SlotFunction: LastByte})
 	plan := func(parent wire.Shard, slots ...Slot) Command {
-		return Command{Kind: CommandPlanSplit, Split: &Split{Parent: parent, Places: WholeSlots(slots...)}}
+		return Command{Kind: CommandPlanSplit, Split: &Split{Parent: parent, Buckets: WholeSlots(slots...)}}
 	}
-	all := Command{Kind: CommandPlanSplit, Split: &Split{Parent: 2, Places: slotsOfShard(2, 3)}}
+	all := Command{Kind: CommandPlanSplit, Split: &Split{Parent: 2, Buckets: slotsOfShard(2, 3)}}
 	advance := func(s wire.Shard, state SplitState) Command {
 		return Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: s, State: state}}
 	}
@@ -61,10 +61,10 @@ func TestSplitInTheTable(t *testing.T) {
 	}
 	table, _ := m.View().Table()
 	want := []Split{
-		{Parent: 2, NewShard: 4, Places: WholeSlots(2), Epoch: 3, State: SplitHandedOver}, {Parent: 3, NewShard: 5, Places: WholeSlots(1), Epoch: 4, State: SplitPlanned},
+		{Parent: 2, NewShard: 4, Buckets: WholeSlots(2), Epoch: 3, State: SplitHandedOver}, {Parent: 3, NewShard: 5, Buckets: WholeSlots(1), Epoch: 4, State: SplitPlanned},
 	}
-	if !slices.Equal(table.Splits, want) || table.Places[3] != WholeSlots(1, 4, 7) || table.Places[4] != WholeSlots(2) || !CoversAllPlaces(table.Places) {
-		t.Errorf("splits %+v, slots %v", table.Splits, table.Places)
+	if !slices.Equal(table.Splits, want) || table.Buckets[3] != WholeSlots(1, 4, 7) || table.Buckets[4] != WholeSlots(2) || !CoversAllBuckets(table.Buckets) {
+		t.Errorf("splits %+v, slots %v", table.Splits, table.Buckets)
 	}
 	if got := fmt.Sprint(table.Shards); got != "map[1:[{n1  }] 3:[{n1  }] 4:[{n4  }]]" {
 		t.Errorf("members: %s", got)
@@ -81,7 +81,7 @@ func TestSplitInTheTable(t *testing.T) {
 func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
 	table := initialTable(&Identity{ShardCount: 3, SlotFunction: LastByte})
 	automatic := func(parent wire.Shard, epoch Epoch) Command {
-		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Places: WholeSlots(Slot(parent)), Epoch: epoch}}
+		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Buckets: WholeSlots(Slot(parent)), Epoch: epoch}}
 	}
 	turn := func(on bool) Command {
 		return Command{Kind: CommandChangeSettings, Settings: &SettingsChange{AutoSplit: &on}}
@@ -111,7 +111,7 @@ func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
 func TestNumberOfShardsIsLimited(t *testing.T) {
 	m := started(t, Identity{Cluster: "c", ShardCount: MaxShards - 1, SlotFunction: LastByte})
 	for parent, want := range []Code{OK, SplitRefused} {
-		split := &Split{Parent: wire.Shard(parent), Places: buckets(Slot(parent), 0, 9)}
+		split := &Split{Parent: wire.Shard(parent), Buckets: bucketRange(Slot(parent), 0, 9)}
 		if r := do(t, m, 1, Command{Kind: CommandPlanSplit, Split: split})[0]; r.Code != want {
 			t.Errorf("split of shard %d: %v", parent, r.Code)
 		}

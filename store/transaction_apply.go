@@ -113,7 +113,7 @@ func (m *StateMachine) finish(t *Transaction) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch, Transaction: &TransactionResult{Decision: t.Decision}}
 	for _, key := range t.Keys {
 		if !m.state.ownership.owns(key) {
-			return m.state.notOwner(PlaceOf(key))
+			return m.state.notOwner(BucketOf(key))
 		}
 	}
 	for _, key := range t.Keys {

@@ -11,7 +11,7 @@ func (st *state) mayLock(c *Command, r *Result) bool {
 			return
 		}
 		if !st.ownership.owns(key) {
-			*r, may = st.notOwner(PlaceOf(key)), false
+			*r, may = st.notOwner(BucketOf(key)), false
 		} else if l, locked := st.slots[SlotOf(key)].lockOf(key); locked && !c.owns(l.id) {
 			r.Code, may = Locked, false
 		}
@@ -64,7 +64,7 @@ func (t *Transaction) Inspect(v *View) Result {
 	}
 	for _, key := range t.UsedKeys() {
 		if !v.Owns(key) {
-			return v.ownership.notOwner(PlaceOf(key), v.epoch)
+			return v.ownership.notOwner(BucketOf(key), v.epoch)
 		}
 	}
 	r := Result{Epoch: v.epoch}

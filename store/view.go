@@ -133,9 +133,9 @@ func (v *View) SlotSize(s Slot) (keys, bytes uint64) {
 // nil if the slot has no rows. It reads every row of the slot.
 func (v *View) BucketSizes(s Slot) (sizes []uint64) {
 	if rows := &v.slot(s).rows; rows.Len() > 0 {
-		sizes = make([]uint64, BucketCount)
+		sizes = make([]uint64, BucketsPerSlot)
 		rows.scan(func(r row) bool {
-			sizes[PlaceOf(r.key()).Bucket()] += rowBytes(r)
+			sizes[BucketOf(r.key()).NumberInSlot()] += rowBytes(r)
 			return true
 		})
 	}

@@ -124,7 +124,7 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
 	a.leaving.Add(1)
-	go func() { // leaving the queue can take longer than the lock lasts
+	go func() { // deleting the ticket can take longer than the lock's TTL
 		defer a.leaving.Done()
 		a.waiter.leave(ctx)
 	}()

@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// ClusterFingerprint tells clusters apart in the cursors and event ids that clients get and send
-// back: 4 characters, for 24 bits of a checksum of the cluster's id.
+// ClusterFingerprint identifies a cluster in cursors and event ids. It is 24 bits of a checksum of
+// the cluster's id, encoded as 4 characters.
 type ClusterFingerprint string
 
 // unknownID is the fingerprint of a server that does not know its cluster yet.

@@ -5,15 +5,22 @@ info:
   description: |
     A sharded, replicated, linearizable key-value store. Any node answers for any key.
 
-    Every reply to a well-formed HTTP request carries `Kvorum-Outcome`. `applied`: a write took effect and is durable on a majority, or a read was
-    answered (also with "absent"). `not-applied`: the request had no effect and never will have; it is safe to send it
-    again. `unknown`: it may or may not take effect; read the key, ask `GET /v1/operations/{idempotency-key}`, or repeat the
-    write under its `Idempotency-Key`. A reply without the header means unknown: it comes from a proxy, or the request was malformed.
-    A write under an idempotency key that gets `overloaded`, `transaction-conflict`, 503 or 507 is `unknown`: this attempt had
-    no effect, but an earlier one may have.
+    Every reply to a well-formed HTTP request has the header `Kvorum-Outcome`, with one of three values.
 
-    A reply that one replica executed carries a receipt: the headers `Kvorum-Node` to `Kvorum-Consistency`. Listings and batches
-    span shards: they carry `Kvorum-Outcome`, but no receipt.
+    `applied` means that a write took effect and is durable on a majority of replicas, or that a read was answered, even
+    if the key was absent.
+
+    `not-applied` means that the request had no effect and never will. It is safe to send the request again.
+
+    `unknown` means that the request may or may not take effect. To find out, read the key, call `GET
+    /v1/operations/{idempotency-key}`, or repeat the write with the same `Idempotency-Key`. A reply without the header
+    comes from a proxy or another intermediary; treat its outcome as unknown.
+
+    If a write with an idempotency key gets `overloaded`, `transaction-conflict`, 503 or 507, its outcome is `unknown`,
+    because this attempt had no effect but an earlier attempt may have been applied.
+
+    If one replica executed the request, the reply has a receipt: the headers `Kvorum-Node` to `Kvorum-Consistency`.
+    Listings and batches involve several shards, so their replies have no receipt.
 
     To make sure that a request reaches the right cluster, send the `Kvorum-Cluster` header of an earlier reply with it.
     Any other cluster refuses the request with 503 `wrong-cluster`.
@@ -632,7 +639,7 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: The key was used in several slots (say which with slot)
+          description: The idempotency key was used in several slots. Choose one with the parameter slot
           headers: *plain
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -1675,12 +1682,12 @@ components:
         value: {type: string, description: 'For a get, the value; for an increment, the sum'}
         value_base64: {type: string, format: byte}
         problem: {$ref: '#/components/schemas/Problem'}
-        ttl_ms: {type: integer, minimum: 1, description: 'With auto=true: how long the key still lives'}
-        expires_at: {type: string, format: date-time, description: 'With auto=true: the deadline of the key, in place of ttl_ms'}
-        replayed: {type: boolean, description: 'With auto=true: as the header Kvorum-Replayed'}
+        ttl_ms: {type: integer, minimum: 1, description: 'Only with auto=true: the remaining time to live of the key, in milliseconds'}
+        expires_at: {type: string, format: date-time, description: 'Only with auto=true: the expiry time of a key that has expires_at instead of a time to live'}
+        replayed: {type: boolean, description: 'Only with auto=true: has the same meaning as the header Kvorum-Replayed'}
         receipt:
           type: object
-          description: 'With auto=true: as the headers Kvorum-Node to Kvorum-Consistency'
+          description: 'Only with auto=true: the values of the headers Kvorum-Node to Kvorum-Consistency'
           additionalProperties: false
           required: [node, shard, epoch, term, index, consistency, at_leader]
           properties:

@@ -34,14 +34,14 @@ func NewAuthority(s Secret) *Authority {
 	public, _ := key.PublicKey.Bytes() // fails only for a key that is not valid
 	id := sha256.Sum256(public)
 	return &Authority{key: key, certificate: &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "kvorum cluster"}, NotBefore: time.Unix(0, 0), NotAfter: lastDay(),
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "kvorum cluster"}, NotBefore: time.Unix(0, 0), NotAfter: certificateExpiry(),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, SubjectKeyId: id[:20],
 	}}
 }
 
-// lastDay returns the expiry date of all certificates. It is so far away that clocks need not be
-// right and nothing has to be renewed.
-func lastDay() time.Time { return time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC) }
+// certificateExpiry returns the expiry date of all certificates. It is so far away that clocks need
+// not be right and nothing has to be renewed.
+func certificateExpiry() time.Time { return time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC) }
 
 // PEM returns the certificate of the authority, which is public.
 func (a *Authority) PEM() ([]byte, error) {
@@ -57,7 +57,7 @@ func (a *Authority) PEM() ([]byte, error) {
 // that trusts this authority trusts every node of the cluster.
 func (a *Authority) Sign(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "kvorum node"}, NotBefore: time.Unix(0, 0), NotAfter: lastDay(),
+		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "kvorum node"}, NotBefore: time.Unix(0, 0), NotAfter: certificateExpiry(),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		// Always include localhost, because clients may connect through a forwarded port, as with
 		// containers.

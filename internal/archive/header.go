@@ -21,8 +21,8 @@ type Header struct {
 	SlotFunction string    `json:"slot_function"` // of the cluster; a restore does not need it
 	Shards       []Shard   `json:"shards"`
 	Keys         uint64    `json:"keys"` // in all shards
-	// HighestRevision is the highest that any shard had given out, or that a recovery has given to
-	// uncertain keys.
+	// HighestRevision is the highest revision that any shard had issued, or that a recovery has
+	// assigned to uncertain keys.
 	HighestRevision uint64 `json:"highest_revision"`
 	// Tokens are the access tokens, with their hashes. TokensOmitted is true if the cluster had
 	// tokens, but they were left out because the client that took the backup sent no token.

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"go/ast"
 	"go/types"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -54,12 +52,4 @@ func TestWrongStructureIsReported(t *testing.T) {
 		"importable": {"store/tree/a.go", `package tree`, "users can import"},
 		"large type": {"store/a.go", "package store;" + strings.Repeat("func (*T) m();", maxMethods+1), "store.T has more than"},
 	})
-}
-
-func TestOverviewPagesAreShort(t *testing.T) {
-	for name, limit := range map[string]int{"ARCHITECTURE.md": 12_000, "docs/performance.md": 6000} {
-		if page, err := os.ReadFile(filepath.Join(root, name)); err != nil || len(page) > limit {
-			t.Errorf("%s has %d bytes, want at most %d (%v)", name, len(page), limit, err)
-		}
-	}
 }

@@ -32,9 +32,9 @@ type Coordinator struct {
 	ReadAttempt    time.Duration // time limit for a read at one replica
 }
 
-// transactionsEnd is how long a partial backup waits, while writes are held, so that transactions
-// that involve no unavailable shard can finish.
-const transactionsEnd = 500 * time.Millisecond
+// transactionGracePeriod is how long a partial backup waits, while writes are held, so that
+// transactions that involve no unavailable shard can finish.
+const transactionGracePeriod = 500 * time.Millisecond
 
 // Open takes a backup. With partial it leaves out the shards that do not answer. It fails with
 // wire.CodeBackupDisturbed if it finds no moment without writes. The result must be closed.
@@ -67,7 +67,7 @@ func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, er
 		held := collect.HoldWrites(ctx, c.Shards, scope.shards(), false)
 		defer held.Release()
 		if scope.acceptsUnfinished {
-			await.Sleep(ctx, transactionsEnd)
+			await.Sleep(ctx, transactionGracePeriod)
 		}
 		return held.Collect(ctx, &views)
 	})

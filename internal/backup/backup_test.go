@@ -37,7 +37,7 @@ func (s *fakeShard) Dump(context.Context, bool) (kv.Rows, kv.DumpHeader, error) 
 	defer s.afterDump()
 	index := s.summary.Index
 	rows := &oneRow{wire.Entry{Key: []byte(s.key), Value: fmt.Append(nil, index), Revision: index}, &s.closed}
-	return rows, kv.DumpHeader{Index: index, Places: s.summary.Places, Keys: 1, HighestRevision: index}, nil
+	return rows, kv.DumpHeader{Index: index, Buckets: s.summary.Buckets, Keys: 1, HighestRevision: index}, nil
 }
 
 func (s *fakeShard) Summary(context.Context) (kv.ShardSummary, error)     { return s.summary, nil }
@@ -68,11 +68,11 @@ func (r *oneRow) Next() (row wire.Entry, more bool, _ error) {
 type twoShards [2]*fakeShard
 
 func newCoordinator() (c *Coordinator, zero, one *fakeShard) {
-	shard := func(key string, slots store.PlaceSet) *fakeShard {
-		return &fakeShard{key: key, summary: kv.ShardSummary{Index: 1, Places: slots}, holds: map[string]bool{},
+	shard := func(key string, slots store.BucketSet) *fakeShard {
+		return &fakeShard{key: key, summary: kv.ShardSummary{Index: 1, Buckets: slots}, holds: map[string]bool{},
 			beforeDump: func() {}, afterDump: func() {}, prepare: func() error { return nil }}
 	}
-	s := twoShards{shard("a", store.AllPlaces().Without(store.WholeSlots(0, 1))), shard("b", store.WholeSlots(0, 1))}
+	s := twoShards{shard("a", store.AllBuckets().Without(store.WholeSlots(0, 1))), shard("b", store.WholeSlots(0, 1))}
 	return &Coordinator{Shards: s, Directory: s, RequestTimeout: time.Minute, ReadAttempt: time.Minute}, s[0], s[1]
 }
 
@@ -149,7 +149,7 @@ func TestRestoreIsNotReadyWithoutAllSlots(t *testing.T) {
 		t.Fatal("without a split:", err)
 	}
 	one.prepare = func() error {
-		one.summary.Places = store.WholeSlots(0)
+		one.summary.Buckets = store.WholeSlots(0)
 		return nil
 	}
 	for _, want := range []wire.Outcome{wire.Unknown, wire.NotApplied} { // it splits meanwhile; before

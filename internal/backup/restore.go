@@ -64,7 +64,7 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, bas
 		summaries[i], err = c.summary(ctx, shard)
 		return err
 	})
-	var places []store.PlaceSet
+	var buckets []store.BucketSet
 	for i, summary := range summaries {
 		switch {
 		case baseRevision.Continues(summary.Restoring):
@@ -76,9 +76,9 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, bas
 		default:
 			survey.empty = append(survey.empty, shards[i])
 		}
-		places = append(places, summary.Places)
+		buckets = append(buckets, summary.Buckets)
 	}
-	survey.hasAllKeys = store.CoversAllPlaces(places)
+	survey.hasAllKeys = store.CoversAllBuckets(buckets)
 	return survey, err
 }
 

@@ -55,16 +55,16 @@ func (s backupScope) shards() []wire.Shard {
 func (s backupScope) check(dumps []dump) error {
 	mayLack := func(shard wire.Shard) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
 	loss := lossOf(s.routing.Table, dumps)
-	places := []store.PlaceSet{missingIn(dumps)}
+	buckets := []store.BucketSet{missingIn(dumps)}
 	for _, d := range dumps {
-		places = append(places, d.header.Places)
+		buckets = append(buckets, d.header.Buckets)
 		for _, lock := range d.header.Locks {
 			if primary, err := s.routing.ShardOf(lock.Primary); err != nil || !mayLack(primary) {
 				return errWritten()
 			}
 		}
 	}
-	if !store.CoversAllPlaces(places) || slices.ContainsFunc(loss.MissingShards, func(shard wire.Shard) bool { return !mayLack(shard) }) {
+	if !store.CoversAllBuckets(buckets) || slices.ContainsFunc(loss.MissingShards, func(shard wire.Shard) bool { return !mayLack(shard) }) {
 		return wire.Errorf(wire.CodeBackupDisturbed, "a shard was splitting at each attempt to read all shards at one moment: try again")
 	}
 	return nil
@@ -88,18 +88,18 @@ func lossOf(table wire.Table, dumps []dump) (loss archive.Loss) {
 		}
 	}
 	missing := missingIn(dumps)
-	for shard, places := range kv.PlacesIn(&table) {
-		for slot := range places.Intersection(missing).Slots {
+	for shard, buckets := range kv.BucketsIn(&table) {
+		for slot := range buckets.Intersection(missing).Slots {
 			loss.AddMissing(int(slot), shard)
 		}
 	}
 	return loss
 }
 
-func missingIn(dumps []dump) store.PlaceSet {
-	missing := store.AllPlaces()
+func missingIn(dumps []dump) store.BucketSet {
+	missing := store.AllBuckets()
 	for _, d := range dumps {
-		missing = missing.Without(d.header.Places)
+		missing = missing.Without(d.header.Buckets)
 	}
 	return missing
 }

@@ -19,8 +19,8 @@ type Budget struct {
 }
 
 const (
-	reservedShare = 4    // 1/reservedShare of the budget is reserved for small holders
-	smallShare    = 4096 // a holder is small if it has at most 1/smallShare of the budget
+	reservedDivisor = 4    // 1/reservedDivisor of the budget is reserved for small holders
+	smallDivisor    = 4096 // a holder is small if it has at most 1/smallDivisor of the budget
 )
 
 // New returns a budget of the given size.
@@ -30,7 +30,9 @@ func New(bytes int64) *Budget { return &Budget{limit: bytes} }
 func (b *Budget) Limit() int64 { return b.limit }
 
 // Largest is how many bytes a single holder can have when there is no other.
-func (b *Budget) Largest() int64 { return max((b.limit-b.limit/reservedShare)/2, b.limit/smallShare) }
+func (b *Budget) Largest() int64 {
+	return max((b.limit-b.limit/reservedDivisor)/2, b.limit/smallDivisor)
+}
 
 // Used is how many bytes all holders have together.
 func (b *Budget) Used() int64 { return b.used.Load() }
@@ -49,8 +51,8 @@ type Holder struct {
 func (h *Holder) Take(n int64) bool {
 	b := h.budget
 	free := b.limit - (b.used.Add(n) - n)
-	if h.held+n > b.limit/smallShare {
-		free -= b.limit / reservedShare
+	if h.held+n > b.limit/smallDivisor {
+		free -= b.limit / reservedDivisor
 	}
 	if h.held+n > free {
 		b.used.Add(-n)

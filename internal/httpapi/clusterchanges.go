@@ -131,7 +131,7 @@ func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
 	if query.Has("by") && by != wire.BySize && by != wire.ByLoad {
 		return wire.Invalid("by %s is unknown: use size or load, or leave it out", kv.Quote(string(by)))
 	}
-	expected, err := store.ParsePlaceSet(query.Get("slots"))
+	expected, err := store.ParseBucketSet(query.Get("slots"))
 	if err != nil {
 		return wire.Invalid("slots: %v", err)
 	}
@@ -152,7 +152,7 @@ func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
 
 // splitPreview tells the console which buckets a split would move to the new shard.
 type splitPreview struct {
-	Slots   store.PlaceSet       `json:"slots"`
+	Slots   store.BucketSet      `json:"slots"`
 	Buckets [store.SlotCount]int `json:"buckets"` // by slot: the number of buckets that would move
 }
 

@@ -188,10 +188,10 @@ func TestOldOwnerOfADividedSlotExecutesItsPartOfASequence(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer results.Close()
-		moved := store.WholeSlots('e').Without(parent.Controller().View().Places())
+		moved := store.WholeSlots('e').Without(parent.Controller().View().Buckets())
 		for _, req := range requests {
 			reply, err := results.Next()
-			if hasMoved := moved.Has(store.PlaceOf(req.Key)); hasMoved != (err != nil) || reply.Code != "" || hasMoved && wire.AsError(err).Moved != moved.String() {
+			if hasMoved := moved.Has(store.BucketOf(req.Key)); hasMoved != (err != nil) || reply.Code != "" || hasMoved && wire.AsError(err).Moved != moved.String() {
 				t.Fatalf("%s got %q, %#v; the new shard has %v", req.Key, reply.Code, err, moved)
 			}
 		}

@@ -30,7 +30,7 @@ func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// Early, since the listing takes memory.
+	// Check the permission early, so that an unauthorized caller cannot use up the memory budget.
 	if err := h.auth.CheckRead(req.Context(), query.Prefix); err != nil {
 		return err
 	}

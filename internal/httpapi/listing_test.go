@@ -22,7 +22,7 @@ func testListingCutShortHasCursor(t *testing.T) {
 	f.nodes[0].set(func() {
 		f.nodes[0].other["/v1/shard/scan"] = func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", ndjson)
-			_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Places: store.AllPlaces()})
+			_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Buckets: store.AllBuckets()})
 			for _, key := range []string{"a", "b", "c"} {
 				_ = json.NewEncoder(w).Encode(wire.Entry{Key: []byte(key), Value: []byte("v"), Revision: 1})
 			}
@@ -46,11 +46,11 @@ func TestListingNeedsAllSlots(t *testing.T) { memnet.Test(t, testListingNeedsAll
 func testListingNeedsAllSlots(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.lead(0)
-	owned := store.AllPlaces()
-	list := func(slots store.PlaceSet) reply {
+	owned := store.AllBuckets()
+	list := func(slots store.BucketSet) reply {
 		f.nodes[0].set(func() {
 			f.nodes[0].other["/v1/shard/scan"] = func(w http.ResponseWriter, _ *http.Request) {
-				_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Places: slots})
+				_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Buckets: slots})
 				_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
 			}
 		})
@@ -59,7 +59,7 @@ func testListingNeedsAllSlots(t *testing.T) {
 	if r := list(owned); r.status != 200 {
 		t.Fatalf("all slots: %d %s", r.status, r.body)
 	}
-	if r := list(owned.Without(store.PlaceRange(300, 300))); r.status != 503 {
+	if r := list(owned.Without(store.BucketRange(300, 300))); r.status != 503 {
 		t.Errorf("without one bucket: %d %s", r.status, r.body)
 	}
 }
@@ -119,7 +119,7 @@ func shortListing(entries []wire.Entry, end wire.End) string {
 func TestSnapshotHoldsWritesOnlyIfItsKeysChange(t *testing.T) {
 	for name, test := range map[string]struct {
 		changes     int32 // how many second reads find one
-		lacksInHold store.PlaceSet
+		lacksInHold store.BucketSet
 		status      int
 		holds       int32 // 2: several
 	}{
@@ -140,11 +140,11 @@ func TestSnapshotHoldsWritesOnlyIfItsKeysChange(t *testing.T) {
 					_ = json.NewEncoder(w).Encode(kv.Rechecked{Written: true, Changed: rechecks.Add(1) <= test.changes})
 				}
 				routes["/v1/shard/scan"] = func(w http.ResponseWriter, _ *http.Request) {
-					places := store.AllPlaces()
+					buckets := store.AllBuckets()
 					if holds.Load() > releases.Load() {
-						places = places.Without(test.lacksInHold)
+						buckets = buckets.Without(test.lacksInHold)
 					}
-					_ = json.NewEncoder(w).Encode(kv.ScanHeader{Places: places})
+					_ = json.NewEncoder(w).Encode(kv.ScanHeader{Buckets: buckets})
 					_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
 				}
 			})

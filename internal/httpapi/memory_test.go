@@ -61,7 +61,7 @@ func testBudgetIsFreeAfterRequests(t *testing.T) {
 		f.nodes[0].key = f.nodes[0].accept
 		f.nodes[0].other = map[string]http.HandlerFunc{"/v1/shard/scan": func(w http.ResponseWriter, _ *http.Request) {
 			stream := httpio.NewStream(w)
-			_ = stream.Line(kv.ScanHeader{Places: store.AllPlaces()})
+			_ = stream.Line(kv.ScanHeader{Buckets: store.AllBuckets()})
 			for i, size := range []int{10, 1 << 20, 10, 4 << 20, 10} {
 				// one fits into the buffer only with the budget's help, one not at all
 				_ = stream.Line(wire.Entry{Key: []byte{byte('a' + i)}, Value: bytes.Repeat([]byte("v"), size), Revision: 1})

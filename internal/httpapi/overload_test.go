@@ -16,9 +16,9 @@ import (
 	"github.com/kvorum/kvorum/shardrouter"
 )
 
-// TestClientsThatDoNotReadLoseTheirPlaces: other requests are served although clients do not read
+// TestClientsThatDoNotReadLoseTheirSlots: other requests are served although clients do not read
 // their replies, from this process or from another node.
-func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
+func TestClientsThatDoNotReadLoseTheirSlots(t *testing.T) {
 	const places, size = 2, 4 << 20 // more than the connections' buffers take
 	value := make([]byte, size)
 	memnet.Run(t, "forwarded", func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 				_, _ = w.Write(value)
 			}
 		})
-		wantPlacesFreed(t, f.server, places, size)
+		wantSlotsFreed(t, f.server, places, size)
 	})
 	memnet.Run(t, "local", func(t *testing.T) {
 		limiter := httpio.NewLimiter(places)
@@ -42,13 +42,13 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 			defer limiter.Leave()
 			_ = httpio.WriteValue(w, &kv.Reply{Value: value}, size)
 		}))
-		wantPlacesFreed(t, server, places, size)
+		wantSlotsFreed(t, server, places, size)
 	})
 }
 
-// wantPlacesFreed takes all places with clients that do not read. Another client must be refused
+// wantSlotsFreed takes all places with clients that do not read. Another client must be refused
 // at first, and get its value of size bytes later.
-func wantPlacesFreed(t *testing.T, server *httptest.Server, places, size int) {
+func wantSlotsFreed(t *testing.T, server *httptest.Server, places, size int) {
 	for range places {
 		conn, err := fakeNetwork.Dial(t.Context(), server.Listener.Addr().String())
 		if err != nil {

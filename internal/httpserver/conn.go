@@ -58,8 +58,8 @@ var errEvicted = errors.New("the connection was idle and made space for another"
 // All timestamps are values of the function now.
 type conn struct {
 	net.Conn
-	server *Server
-	place  place // its connection slot in the ConnectionLimiter
+	server         *Server
+	connectionSlot connectionSlot // its connection slot in the ConnectionLimiter
 
 	waitsSince atomic.Int64 // a timestamp (see the states above), or busy, or evicted
 	maySend    atomic.Bool  // the client has a reply, and may still be sending
@@ -95,7 +95,7 @@ func (c *conn) enter(state http.ConnState) {
 		if c.givenUp.Load() { // the request has finished, but its connection slot is already taken
 			_ = c.Conn.Close()
 		}
-		c.place.forgetHead()
+		c.connectionSlot.forgetHead()
 		c.expectRequest()
 	}
 }
@@ -179,11 +179,11 @@ func (c *conn) readHead(got []byte) error {
 		return errTLS
 	}
 	c.head.add(got)
-	if c.head.lines > maxHeaderLines && c.place.in != nil {
+	if c.head.lines > maxHeaderLines && c.connectionSlot.in != nil {
 		c.refuse(tooManyLines)
 		return errTooManyLines
 	}
-	if !c.place.holdHead(&c.head) {
+	if !c.connectionSlot.holdHead(&c.head) {
 		c.refuseForNow(noMemory, got)
 		return errNoMemory
 	}

@@ -8,11 +8,11 @@ import (
 )
 
 // With 8 places there is none for short requests, and with 10 there is one.
-func TestEventSourceWithoutAPlaceGetsNoErrorStatus(t *testing.T) {
+func TestEventSourceWithoutASlotGetsNoErrorStatus(t *testing.T) {
 	for _, limit := range []int{8, 10} {
 		h := newWorking()
 		address := serve(t, Options{Handler: h, Limiter: NewConnectionLimiter(limit, nil, nil)})
-		for range limit - limit/reservedShare - limit/shortShare {
+		for range limit - limit/reservedDivisor - limit/shortDivisor {
 			dial(t, address).send(health)
 			<-h.asked
 		}

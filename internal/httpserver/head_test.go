@@ -69,9 +69,9 @@ func TestPipelinedTextIsNoHead(t *testing.T) {
 // was sent.
 func TestHeadsCountInBudget(t *testing.T) {
 	memory := budget.New(4 << 20)
-	places := NewConnectionLimiter(100, memory, nil)
+	slots := NewConnectionLimiter(100, memory, nil)
 	h := newWorking()
-	address := serve(t, Options{Handler: h, Limiter: places})
+	address := serve(t, Options{Handler: h, Limiter: slots})
 	c := dial(t, address)
 	ask := func() { c.send("GET / HTTP/1.1\r\nHost: h\r\na: " + strings.Repeat("b", 60_000) + "\r\n\r\n") }
 	ask()

@@ -55,9 +55,9 @@ type client struct {
 	connections int
 }
 
-// place is a connection slot: the state that ConnectionLimiter keeps for one connection. The zero
-// value belongs to no limiter and imposes no limits.
-type place struct {
+// connectionSlot is a connection slot: the state that ConnectionLimiter keeps for one connection.
+// The zero value belongs to no limiter and imposes no limits.
+type connectionSlot struct {
 	in     *ConnectionLimiter
 	client *client
 	from   netip.Prefix
@@ -71,16 +71,16 @@ type place struct {
 
 // Fractions of the connection limit, each given as its divisor.
 const (
-	reservedShare = 4  // a quarter of the slots is reserved for clients with few connections
-	fewShare      = 64 // a client with less than 1/64 of the slots has few connections
+	reservedDivisor = 4  // a quarter of the slots is reserved for clients with few connections
+	fewDivisor      = 64 // a client with less than 1/64 of the slots has few connections
 
 	// At most 1/8 of the limit may be slow connections that have lost their slot and are still
 	// closing.
-	leavingShare = 8
+	leavingDivisor = 8
 
 	// Up to 1/8 of the slots are granted even if the memory budget is used up, so that health
 	// checks get through.
-	freeShare = 8
+	freeDivisor = 8
 )
 
 // NewConnectionLimiter allows this number of connections. Their memory is taken from the budget,
@@ -117,7 +117,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 		who = &client{}
 	}
 	memory, short := p.budget.Holder(), false
-	if !p.spaceFor(who) || !memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeShare {
+	if !p.spaceFor(who) || !memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeDivisor {
 		memory.Close()
 		if memory = p.evict(who); memory == nil {
 			memory, short = p.enterForShortRequest(), true
@@ -128,7 +128,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 			return false
 		}
 	}
-	c.place = place{in: p, client: who, from: from, memory: memory, index: len(p.mu.open), short: short}
+	c.connectionSlot = connectionSlot{in: p, client: who, from: from, memory: memory, index: len(p.mu.open), short: short}
 	p.mu.open = append(p.mu.open, c)
 	if short {
 		p.mu.short = append(p.mu.short, c)
@@ -139,13 +139,13 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 }
 
 func (p *ConnectionLimiter) hasFew(who *client) bool {
-	return who.connections < max(1, p.limit/fewShare)
+	return who.connections < max(1, p.limit/fewDivisor)
 }
 
 func (p *ConnectionLimiter) spaceFor(who *client) bool {
-	free := p.limit - p.limit/shortShare - (len(p.mu.open) - len(p.mu.short))
+	free := p.limit - p.limit/shortDivisor - (len(p.mu.open) - len(p.mu.short))
 	if !p.hasFew(who) {
-		free -= p.limit / reservedShare
+		free -= p.limit / reservedDivisor
 	}
 	return free > 0
 }
@@ -187,7 +187,7 @@ func (p *ConnectionLimiter) endIdle(victim *conn, since int64) *budget.Holder {
 	_ = victim.Conn.Close() // this makes its goroutine exit
 	p.mu.counts.Evicted++
 	p.logSometimes("no connection slot is left: idle connections make space for new ones")
-	return victim.place.leave()
+	return victim.connectionSlot.leave()
 }
 
 func (p *ConnectionLimiter) evictSlow(who *client) *budget.Holder {
@@ -203,15 +203,15 @@ func (p *ConnectionLimiter) evictSlow(who *client) *budget.Holder {
 // endSlow ends a request that is waiting for its slow client, and returns the connection's memory.
 // It returns nil if too many such connections are still closing.
 func (p *ConnectionLimiter) endSlow(victim *conn) *budget.Holder {
-	if p.mu.ending >= max(1, p.limit/leavingShare) {
+	if p.mu.ending >= max(1, p.limit/leavingDivisor) {
 		return nil
 	}
 	victim.giveUp()
-	victim.place.slow = true
+	victim.connectionSlot.slow = true
 	p.mu.ending++
 	p.mu.counts.Evicted++
 	p.logSometimes("no connection slot is left: slow clients make space for new ones")
-	return victim.place.leave()
+	return victim.connectionSlot.leave()
 }
 
 const (
@@ -228,7 +228,7 @@ const (
 func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found *conn, began int64) {
 	open := p.mu.open
 	consider := func(c *conn) {
-		if c.place.short || who != nil && c.place.client != who && c.place.client.connections <= who.connections {
+		if c.connectionSlot.short || who != nil && c.connectionSlot.client != who && c.connectionSlot.client.connections <= who.connections {
 			return
 		}
 		at := since(c)
@@ -237,7 +237,7 @@ func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found
 		}
 		more := 1
 		if found != nil {
-			more = cmp.Compare(c.place.client.connections, found.place.client.connections)
+			more = cmp.Compare(c.connectionSlot.client.connections, found.connectionSlot.client.connections)
 		}
 		if more > 0 || more == 0 && at < began {
 			found, began = c, at
@@ -277,65 +277,65 @@ func (p *ConnectionLimiter) logSometimes(message string) {
 }
 
 // leave frees the slot, and returns the connection's memory. The limiter's lock must be held.
-func (pl *place) leave() *budget.Holder {
-	pl.left = true
-	open := pl.in.mu.open
-	if pl.short {
-		i := slices.Index(pl.in.mu.short, open[pl.index])
-		pl.in.mu.short = slices.Delete(pl.in.mu.short, i, i+1)
+func (slot *connectionSlot) leave() *budget.Holder {
+	slot.left = true
+	open := slot.in.mu.open
+	if slot.short {
+		i := slices.Index(slot.in.mu.short, open[slot.index])
+		slot.in.mu.short = slices.Delete(slot.in.mu.short, i, i+1)
 	}
 	last := open[len(open)-1]
-	open[pl.index], last.place.index = last, pl.index
+	open[slot.index], last.connectionSlot.index = last, slot.index
 	open[len(open)-1] = nil
-	pl.in.mu.open = open[:len(open)-1]
-	if pl.client.connections--; pl.client.connections == 0 {
-		delete(pl.in.mu.clients, pl.from)
+	slot.in.mu.open = open[:len(open)-1]
+	if slot.client.connections--; slot.client.connections == 0 {
+		delete(slot.in.mu.clients, slot.from)
 	}
-	pl.memory.Give(pl.head)
-	return pl.memory
+	slot.memory.Give(slot.head)
+	return slot.memory
 }
 
 // release frees the slot and its memory, unless the connection has already been evicted.
-func (pl *place) release() {
-	if pl.in == nil {
+func (slot *connectionSlot) release() {
+	if slot.in == nil {
 		return
 	}
-	pl.in.mu.Lock()
-	defer pl.in.mu.Unlock()
-	if !pl.left {
-		pl.leave().Close()
-	} else if pl.slow {
-		pl.in.mu.ending--
+	slot.in.mu.Lock()
+	defer slot.in.mu.Unlock()
+	if !slot.left {
+		slot.leave().Close()
+	} else if slot.slow {
+		slot.in.mu.ending--
 	}
 }
 
 // holdHead takes the memory for a request's head from the budget. It reports false if the budget
 // has no room.
-func (pl *place) holdHead(h *head) bool {
+func (slot *connectionSlot) holdHead(h *head) bool {
 	need := h.memory()
-	if need <= pl.head || pl.in == nil {
+	if need <= slot.head || slot.in == nil {
 		return true
 	}
-	pl.in.mu.Lock()
-	defer pl.in.mu.Unlock()
-	if pl.left || !pl.memory.Take(need-pl.head) {
+	slot.in.mu.Lock()
+	defer slot.in.mu.Unlock()
+	if slot.left || !slot.memory.Take(need-slot.head) {
 		return false
 	}
-	pl.head = need
+	slot.head = need
 	return true
 }
 
 // forgetHead gives the memory for the head back when the reply was sent.
-func (pl *place) forgetHead() {
-	if pl.head == 0 {
+func (slot *connectionSlot) forgetHead() {
+	if slot.head == 0 {
 		return
 	}
-	pl.in.mu.Lock()
-	defer pl.in.mu.Unlock()
-	if !pl.left {
-		pl.memory.Give(pl.head)
+	slot.in.mu.Lock()
+	defer slot.in.mu.Unlock()
+	if !slot.left {
+		slot.memory.Give(slot.head)
 	}
-	pl.head = 0
+	slot.head = 0
 }
 
 func addressOf(c net.Conn) netip.Prefix {

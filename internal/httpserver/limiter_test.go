@@ -22,11 +22,11 @@ const health = "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 
 // TestIdleConnectionsMakeSpace: a client that keeps all connections idle does not keep others out.
 func TestIdleConnectionsMakeSpace(t *testing.T) {
-	places := NewConnectionLimiter(16, nil, nil)
-	address := serve(t, Options{Handler: echo, Limiter: places})
+	slots := NewConnectionLimiter(16, nil, nil)
+	address := serve(t, Options{Handler: echo, Limiter: slots})
 	for name, first := range map[string]string{"silent": "", "part of a head": "GET / HTTP/1.1\r\nHost:", "idle": health} {
 		t.Run(name, func(t *testing.T) {
-			for range 3 * places.Limit() {
+			for range 3 * slots.Limit() {
 				c := dial(t, address)
 				c.send(first)
 				if first == health {
@@ -38,22 +38,22 @@ func TestIdleConnectionsMakeSpace(t *testing.T) {
 			if status, _ := c.reply(); status != http.StatusOK {
 				t.Errorf("status %d", status)
 			}
-			if open := places.Counts().Open; open > places.Limit() {
-				t.Errorf("%d connections are open, the limit is %d", open, places.Limit())
+			if open := slots.Counts().Open; open > slots.Limit() {
+				t.Errorf("%d connections are open, the limit is %d", open, slots.Limit())
 			}
 		})
 	}
 }
 
-// TestRequestsKeepTheirPlaces: no request under way is ended to make space; a new client gets an
+// TestRequestsKeepTheirSlots: no request under way is ended to make space; a new client gets an
 // error instead.
-func TestRequestsKeepTheirPlaces(t *testing.T) {
+func TestRequestsKeepTheirSlots(t *testing.T) {
 	t.Parallel()
-	places := NewConnectionLimiter(8, nil, nil)
+	slots := NewConnectionLimiter(8, nil, nil)
 	h := newWorking()
-	address := serve(t, Options{Handler: h, Limiter: places})
+	address := serve(t, Options{Handler: h, Limiter: slots})
 	var busy []*testClient
-	for range places.Limit() - places.Limit()/reservedShare {
+	for range slots.Limit() - slots.Limit()/reservedDivisor {
 		c := dial(t, address)
 		c.send(health)
 		<-h.asked
@@ -63,7 +63,7 @@ func TestRequestsKeepTheirPlaces(t *testing.T) {
 	if status, body := late.reply(); status != http.StatusServiceUnavailable {
 		t.Errorf("status %d, %s", status, body)
 	}
-	if refused := places.Counts().Refused; refused != 1 {
+	if refused := slots.Counts().Refused; refused != 1 {
 		t.Errorf("%d connections are counted as refused, want 1", refused)
 	}
 	h.may <- struct{}{}
@@ -94,10 +94,10 @@ type strangerConn struct {
 func (c strangerConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.from), Port: 1} }
 func (c strangerConn) Close() error         { *c.closed++; return nil }
 
-// TestOneAddressLeavesPlaces: requests from one address cannot take all places. Idle connections of
+// TestOneAddressLeavesSlots: requests from one address cannot take all places. Idle connections of
 // the address with the most connections are closed first.
-func TestOneAddressLeavesPlaces(t *testing.T) {
-	places := NewConnectionLimiter(128, budget.New(1<<30), nil)
+func TestOneAddressLeavesSlots(t *testing.T) {
+	slots := NewConnectionLimiter(128, budget.New(1<<30), nil)
 	closed := map[string]*int{}
 	enter := func(from string, waitsSince int64) bool {
 		if closed[from] == nil {
@@ -106,11 +106,11 @@ func TestOneAddressLeavesPlaces(t *testing.T) {
 		c := &conn{server: new(Server), Conn: strangerConn{from: from, closed: closed[from]}}
 		c.waitsSince.Store(waitsSince)
 		c.wholeRequest.Store(waitsSince == busy)
-		return places.enter(c)
+		return slots.enter(c)
 	}
 	for enter("10.0.0.1", busy) {
 	}
-	if open := places.Counts().Open; open != 96 {
+	if open := slots.Counts().Open; open != 96 {
 		t.Errorf("one address got %d of 128 places, want 96", open)
 	}
 	for i := range 32 {
@@ -129,12 +129,12 @@ func TestOneAddressLeavesPlaces(t *testing.T) {
 // TestGreedyClientEndsItsOwn: a client with many connections does not replace idle ones of a client
 // with few.
 func TestGreedyClientEndsItsOwn(t *testing.T) {
-	places, closed := NewConnectionLimiter(128, nil, nil), [2]int{}
+	slots, closed := NewConnectionLimiter(128, nil, nil), [2]int{}
 	enter := func(client int, waitsSince int64) bool {
 		c := &conn{server: new(Server), Conn: strangerConn{from: []string{"10.0.0.1", "10.0.0.2"}[client], closed: &closed[client]}}
 		c.waitsSince.Store(waitsSince)
 		c.wholeRequest.Store(waitsSince == busy)
-		return places.enter(c)
+		return slots.enter(c)
 	}
 	enter(0, 1)
 	for enter(1, busy) {
@@ -144,18 +144,18 @@ func TestGreedyClientEndsItsOwn(t *testing.T) {
 	}
 }
 
-// TestShortRequestsFindPlaces: a client that uses all connections that its address may have does
+// TestShortRequestsFindSlots: a client that uses all connections that its address may have does
 // not keep out short requests from the same address.
-func TestShortRequestsFindPlaces(t *testing.T) {
-	places := NewConnectionLimiter(20, nil, nil)
-	address := serve(t, Options{Handler: echo, Limiter: places})
+func TestShortRequestsFindSlots(t *testing.T) {
+	slots := NewConnectionLimiter(20, nil, nil)
+	address := serve(t, Options{Handler: echo, Limiter: slots})
 	senders := 0
 	awaitSenders := func() { // until each has a place, or has lost it, or got none
 		for {
-			places.mu.Lock()
-			leaving := places.mu.ending
-			known := len(places.mu.open) + int(places.mu.counts.Evicted+places.mu.counts.Refused)
-			places.mu.Unlock()
+			slots.mu.Lock()
+			leaving := slots.mu.ending
+			known := len(slots.mu.open) + int(slots.mu.counts.Evicted+slots.mu.counts.Refused)
+			slots.mu.Unlock()
 			if leaving == 0 && known == senders {
 				return
 			}
@@ -163,7 +163,7 @@ func TestShortRequestsFindPlaces(t *testing.T) {
 		}
 	}
 	for i := range 5 {
-		for range places.Limit() {
+		for range slots.Limit() {
 			dial(t, address).send(strings.TrimSuffix(put(100), "x"))
 			senders++
 		}
@@ -178,18 +178,18 @@ func TestShortRequestsFindPlaces(t *testing.T) {
 	}
 }
 
-// TestPlacesForShortRequestsStayFree: nobody may keep such a place with a large request or a watch.
-func TestPlacesForShortRequestsStayFree(t *testing.T) {
+// TestSlotsForShortRequestsStayFree: nobody may keep such a place with a large request or a watch.
+func TestSlotsForShortRequestsStayFree(t *testing.T) {
 	for path, test := range map[string]struct {
 		bytes   int
 		refused bool
 	}{"/v1/health/ready": {0, false}, "/v1/kv/a": {shortBody, false}, "/v1/kv/b": {shortBody + 1, true}, wire.PathWatch: {0, true}} {
 		r := httptest.NewRequest(http.MethodPut, path, strings.NewReader(strings.Repeat("x", test.bytes)))
 		w := httptest.NewRecorder()
-		if refused := tooLongForPlace(w, r.WithContext(context.WithValue(r.Context(), shortRequestKey{}, true))); refused != test.refused {
+		if refused := tooLongForSlot(w, r.WithContext(context.WithValue(r.Context(), shortRequestKey{}, true))); refused != test.refused {
 			t.Errorf("%s: refused: %t, status %d", path, refused, w.Code)
 		}
-		if tooLongForPlace(httptest.NewRecorder(), r) {
+		if tooLongForSlot(httptest.NewRecorder(), r) {
 			t.Errorf("%s is refused on an ordinary place", path)
 		}
 	}
@@ -200,22 +200,22 @@ func TestPlacesForShortRequestsStayFree(t *testing.T) {
 func TestSlowRequestsMakeSpace(t *testing.T) {
 	for name, first := range map[string]string{"body": strings.TrimSuffix(put(100), "x"), "reply": health} {
 		t.Run(name, func(t *testing.T) {
-			start, places := time.Now(), NewConnectionLimiter(8, nil, nil)
+			start, slots := time.Now(), NewConnectionLimiter(8, nil, nil)
 			address := serve(t, Options{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == http.MethodGet {
 					_, _ = w.Write(make([]byte, 16<<20))
 					return
 				}
 				echo(w, r)
-			}), Limiter: places})
-			for range places.Limit() - places.Limit()/reservedShare {
+			}), Limiter: slots})
+			for range slots.Limit() - slots.Limit()/reservedDivisor {
 				dial(t, address).send(first)
 			}
-			for count(places, func(c *conn) bool { return c.waitsSince.Load() == busy }) < 6 {
+			for count(slots, func(c *conn) bool { return c.waitsSince.Load() == busy }) < 6 {
 				runtime.Gosched()
 			}
 			for status := 0; status != http.StatusOK; {
-				count(places, func(c *conn) bool { // as if they had waited for long
+				count(slots, func(c *conn) bool { // as if they had waited for long
 					writes, body := c.writesSince.Load(), c.bodySince.Load()
 					return writes > 0 && c.writesSince.CompareAndSwap(writes, 1) || body > 0 && c.bodySince.CompareAndSwap(body, 1)
 				})
@@ -303,14 +303,14 @@ func TestMemoryOfConnection(t *testing.T) {
 // TestStopEndsWhoeverWaits: connections without a request do not delay a stop, also those that have
 // never sent anything.
 func TestStopEndsWhoeverWaits(t *testing.T) {
-	places, s, other := NewConnectionLimiter(10, nil, nil), new(Server), new(Server)
+	slots, s, other := NewConnectionLimiter(10, nil, nil), new(Server), new(Server)
 	closed := [3]int{}
 	for i, c := range []*conn{{server: s}, {server: s}, {server: other}} {
 		c.Conn = strangerConn{from: "10.0.0.1", closed: &closed[i]}
 		c.waitsSince.Store(int64(i)) // the first is busy
-		places.enter(c)
+		slots.enter(c)
 	}
-	places.endWaiting(s)
+	slots.endWaiting(s)
 	if closed != [3]int{0, 1, 0} {
 		t.Errorf("closed %v, want only the second", closed)
 	}

@@ -102,7 +102,7 @@ func (c *conn) Close() error {
 
 func (c *conn) end() error {
 	err := c.Conn.Close()
-	c.place.release()
+	c.connectionSlot.release()
 	return err
 }
 

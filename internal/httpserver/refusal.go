@@ -23,7 +23,7 @@ type refusal uint8
 const (
 	tooManyLines refusal = iota
 	noMemory
-	noPlace
+	noConnectionSlot
 	speaksTLS
 	speaksNoTLS
 )
@@ -79,15 +79,15 @@ func (c *conn) refuseForNow(reason refusal, head []byte) {
 // They show whether the client is an EventSource.
 const headTimeout = time.Second
 
-// refuseWithoutPlace refuses and closes a new connection for which there is no slot. It does not
+// refuseWithoutSlot refuses and closes a new connection for which there is no slot. It does not
 // block on the client.
-func (c *conn) refuseWithoutPlace() {
+func (c *conn) refuseWithoutSlot() {
 	linger := &c.server.linger
 	switch {
 	case c.server.tls != nil: // a reply would have to wait for the handshake
 		_ = c.end()
-	case linger.count() >= c.server.limiter.Limit()/leavingShare || !linger.add(c):
-		c.refuse(noPlace)
+	case linger.count() >= c.server.limiter.Limit()/leavingDivisor || !linger.add(c):
+		c.refuse(noConnectionSlot)
 		_ = c.end()
 	default:
 		go func() {
@@ -95,7 +95,7 @@ func (c *conn) refuseWithoutPlace() {
 			head := make([]byte, readAhead)
 			_ = linger.extend(c, time.Now().Add(headTimeout)) // fails only on a closed connection
 			n, _ := c.Conn.Read(head)
-			c.refuseForNow(noPlace, head[:n])
+			c.refuseForNow(noConnectionSlot, head[:n])
 			c.drain() // lets the client read the refusal
 			_ = c.end()
 		}()

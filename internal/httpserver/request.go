@@ -12,7 +12,7 @@ import (
 // waiting for a body that the handler never asked for.
 func withRequestChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if tooLongForPlace(w, r) {
+		if tooLongForSlot(w, r) {
 			return
 		}
 		_, expects := r.Header["Expect"]

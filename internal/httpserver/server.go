@@ -155,6 +155,6 @@ func (l listener) Accept() (net.Conn, error) {
 		if l.server.limiter == nil || l.server.limiter.enter(c) {
 			return c, nil
 		}
-		c.refuseWithoutPlace()
+		c.refuseWithoutSlot()
 	}
 }

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// shortShare reserves a tenth of the connection slots for clients that find no other slot. Such
-	// a connection may send only one short request, such as a health check, and must send it
+	// shortDivisor reserves a tenth of the connection slots for clients that find no other slot.
+	// Such a connection may send only one short request, such as a health check, and must send it
 	// promptly. This way a client still gets answers if it shares its address with a client that
 	// uses many connections, for example behind a proxy.
-	shortShare = 10
+	shortDivisor = 10
 	// shortBody is the longest body of such a request, in bytes.
 	shortBody = 16 << 10
 )
@@ -24,7 +24,7 @@ const (
 // more clients arrive, the less time each has to complete its request. It returns nil if no
 // connection can be evicted.
 func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
-	if len(p.mu.short) < p.limit/shortShare {
+	if len(p.mu.short) < p.limit/shortDivisor {
 		memory := p.budget.Holder()
 		_ = memory.Take(ConnectionMemory) // ignore failure: health checks must get through even if the budget is used up
 		return memory
@@ -46,16 +46,16 @@ func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
 type shortRequestKey struct{}
 
 func connContext(ctx context.Context, c net.Conn) context.Context {
-	if c.(*conn).place.short {
+	if c.(*conn).connectionSlot.short {
 		return context.WithValue(ctx, shortRequestKey{}, true)
 	}
 	return ctx
 }
 
-// tooLongForPlace refuses a large request or a watch on a connection whose slot allows only one
+// tooLongForSlot refuses a large request or a watch on a connection whose slot allows only one
 // short request, and reports whether it did. Any request on such a connection is its last, because
 // the reply has "Connection: close".
-func tooLongForPlace(w http.ResponseWriter, r *http.Request) bool {
+func tooLongForSlot(w http.ResponseWriter, r *http.Request) bool {
 	if r.Context().Value(shortRequestKey{}) == nil {
 		return false
 	}

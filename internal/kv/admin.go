@@ -24,7 +24,7 @@ type ReplicaAdmin interface {
 	Loads(ctx context.Context, during time.Duration) (Weights, error)
 	// PrepareSplit does the slow part of splitting off the given buckets in advance. It fails with
 	// wire.CodeNotReady while an earlier call is still running.
-	PrepareSplit(ctx context.Context, leaving store.PlaceSet) error
+	PrepareSplit(ctx context.Context, leaving store.BucketSet) error
 
 	// The following methods must be called at the shard's leader.
 	Transfer(ctx context.Context, to string) (wire.TransferReply, error)

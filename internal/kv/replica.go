@@ -25,7 +25,7 @@ type Replica interface {
 	Inspect(ctx context.Context, part *store.Transaction, since *store.Revision) (Inspected, error)
 	// Operations looks up an idempotency key with a linearizable read. It returns at most one
 	// record per slot, and the buckets that the shard owns.
-	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.PlaceSet, err error)
+	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.BucketSet, err error)
 	// Scan opens the selected rows of one view. The caller must close them.
 	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)
 	// Recheck reports from a linearizable view what has happened to the keys of a scan.

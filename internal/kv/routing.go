@@ -25,8 +25,8 @@ func NewRouting(table wire.Table) *Routing {
 
 // Move says that a split has handed buckets over to the shard To.
 type Move struct {
-	Places store.PlaceSet
-	To     wire.Shard
+	Buckets store.BucketSet
+	To      wire.Shard
 }
 
 // ShardOf is the shard that owns the key according to this table.
@@ -35,7 +35,7 @@ func (t *Routing) ShardOf(key []byte) (wire.Shard, error) {
 		return 0, ErrNoTable
 	}
 	for _, move := range slices.Backward(t.Moved) {
-		if move.Places.Has(store.PlaceOf(key)) {
+		if move.Buckets.Has(store.BucketOf(key)) {
 			return move.To, nil
 		}
 	}
@@ -43,17 +43,17 @@ func (t *Routing) ShardOf(key []byte) (wire.Shard, error) {
 	return shard, nil
 }
 
-// PlacesByShard groups the given buckets by the shards that own them according to this Routing.
-func (t *Routing) PlacesByShard(places store.PlaceSet) map[wire.Shard]store.PlaceSet {
-	groups := PlacesIn(&t.Table)
+// BucketsByShard groups the given buckets by the shards that own them according to this Routing.
+func (t *Routing) BucketsByShard(buckets store.BucketSet) map[wire.Shard]store.BucketSet {
+	groups := BucketsIn(&t.Table)
 	for _, move := range t.Moved {
 		for shard, owned := range groups {
-			groups[shard] = owned.Without(move.Places)
+			groups[shard] = owned.Without(move.Buckets)
 		}
-		groups[move.To] = groups[move.To].Union(move.Places)
+		groups[move.To] = groups[move.To].Union(move.Buckets)
 	}
 	for shard, owned := range groups {
-		if groups[shard] = owned.Intersection(places); groups[shard] == "" {
+		if groups[shard] = owned.Intersection(buckets); groups[shard] == "" {
 			delete(groups, shard)
 		}
 	}

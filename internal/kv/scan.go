@@ -56,10 +56,10 @@ type ShardScan struct {
 
 // ScanHeader describes the view from which the rows of a ShardScan come.
 type ScanHeader struct {
-	Index    uint64         `json:"index"`           // index of the last log entry in the view
-	Places   store.PlaceSet `json:"places"`          // the buckets that the shard owned in the view
-	Revision store.Revision `json:"revision"`        // revision of the last change in the view
-	Count    uint64         `json:"count,omitempty"` // with CountOnly
+	Index    uint64          `json:"index"`           // index of the last log entry in the view
+	Buckets  store.BucketSet `json:"buckets"`         // the buckets that the shard owned in the view
+	Revision store.Revision  `json:"revision"`        // revision of the last change in the view
+	Count    uint64          `json:"count,omitempty"` // with CountOnly
 }
 
 // Recheck asks what has happened to some keys since a scan of them was opened.

@@ -56,8 +56,8 @@ const (
 
 // ShardWatch says which keys of one shard are watched.
 type ShardWatch struct {
-	Keys   store.Keys     `json:"keys"`
-	Places store.PlaceSet `json:"places"` // only keys in these buckets; the shard must own them all
+	Keys    store.Keys      `json:"keys"`
+	Buckets store.BucketSet `json:"buckets"` // only keys in these buckets; the shard must own them all
 	// After is the position after which changes are delivered. If it is nil, the watch starts now.
 	After    store.Position `json:"after,omitempty"`
 	Previous bool           `json:"previous,omitempty"` // with the values before the changes

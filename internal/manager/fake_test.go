@@ -108,6 +108,6 @@ func (r fakeReplica) ChangeSplit(_ context.Context, kind store.CommandKind, s st
 	return s, r.record(kind)
 }
 
-func (r fakeReplica) PrepareSplit(context.Context, store.PlaceSet) error {
+func (r fakeReplica) PrepareSplit(context.Context, store.BucketSet) error {
 	return r.node.stillPreparing
 }

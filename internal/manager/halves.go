@@ -14,15 +14,15 @@ import (
 
 // This file chooses the buckets that move to the new shard in a split.
 
-// halfOfPlaces chooses the buckets for the new shard without looking at any data. If the current
+// halfOfBuckets chooses the buckets for the new shard without looking at any data. If the current
 // layout follows linear hashing, the split keeps that layout: once each of N shards has been split,
 // in order, a slot belongs to shard slot % 2N. Otherwise the new shard gets half of the shard's
 // buckets in every slot, and therefore about half of the keys, however they are distributed over
 // the slots.
-func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
-	all, isLinear := kv.PlacesIn(table), table.SlotFunction == store.LastByte.String()
-	for _, places := range all {
-		isLinear = isLinear && modulusOf(places, table.ShardCount) > 0
+func halfOfBuckets(table *wire.Table, shard wire.Shard) store.BucketSet {
+	all, isLinear := kv.BucketsIn(table), table.SlotFunction == store.LastByte.String()
+	for _, buckets := range all {
+		isLinear = isLinear && modulusOf(buckets, table.ShardCount) > 0
 	}
 	owned := all[shard]
 	if modulus := modulusOf(owned, table.ShardCount); isLinear {
@@ -30,12 +30,12 @@ func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
 			return leaving
 		}
 	}
-	var leaving store.PlaceSetBuilder
+	var leaving store.BucketSetBuilder
 	odd := 0 // remainder carried to the next range, so that single-bucket ranges alternate between the shards
 	for first, last := range owned.Ranges {
-		buckets := int(last-first) + 1 + odd
-		if odd = buckets % 2; buckets > 1 {
-			leaving.Add(last+1-store.Place(buckets/2), last)
+		count := int(last-first) + 1 + odd
+		if odd = count % 2; count > 1 {
+			leaving.Add(last+1-store.Bucket(count/2), last)
 		}
 	}
 	return leaving.Set()
@@ -44,10 +44,10 @@ func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
 // modulusOf returns the smallest modulus of the form firstShardCount * 2^k such that the given
 // buckets are exactly the whole slots with one particular remainder. It returns 0 if there is no
 // such modulus.
-func modulusOf(places store.PlaceSet, firstShardCount uint32) int {
-	first := int(places.First().Slot())
+func modulusOf(buckets store.BucketSet, firstShardCount uint32) int {
+	first := int(buckets.First().Slot())
 	for modulus := int(max(firstShardCount, 1)); modulus < 2*store.SlotCount; modulus *= 2 {
-		if first < modulus && places == slotsLike(first, modulus) {
+		if first < modulus && buckets == slotsLike(first, modulus) {
 			return modulus
 		}
 	}
@@ -55,7 +55,7 @@ func modulusOf(places store.PlaceSet, firstShardCount uint32) int {
 }
 
 // slotsLike returns all buckets of the slots first, first+step, first+2*step and so on.
-func slotsLike(first, step int) store.PlaceSet {
+func slotsLike(first, step int) store.BucketSet {
 	var slots []store.Slot
 	for slot := first; slot < store.SlotCount; slot += step {
 		slots = append(slots, store.Slot(slot))
@@ -65,25 +65,25 @@ func slotsLike(first, step int) store.PlaceSet {
 
 // Thresholds for the fraction of the total weight that the lighter side of a split gets.
 const (
-	// evenShare is the fraction from which a split along slot boundaries is even enough, so that no
-	// slot is divided. With this value the largest of 12 shards holds less than 17 % of the total,
-	// as it does with exact halves.
-	evenShare = 0.48
-	// usefulShare is the smallest fraction that justifies a new shard, given that shards can never
-	// be merged again.
-	usefulShare = 0.2
+	// evenFraction is the fraction from which a split along slot boundaries is even enough, so that
+	// no slot is divided. With this value the largest of 12 shards holds less than 17 % of the
+	// total, as it does with exact halves.
+	evenFraction = 0.48
+	// usefulFraction is the smallest fraction that justifies a new shard, given that shards can
+	// never be merged again.
+	usefulFraction = 0.2
 )
 
 // halfOfWeight returns a subset of the owned buckets that has about half of the total weight. If
 // there is no useful subset, problem says why. It divides at most one slot, and only if whole slots
 // do not give an even split.
-func halfOfWeight(owned store.PlaceSet, weights kv.Weights) (leaving store.PlaceSet, problem string) {
+func halfOfWeight(owned store.BucketSet, weights kv.Weights) (leaving store.BucketSet, problem string) {
 	bySlot, total, heaviest := map[store.Slot]uint64{}, uint64(0), owned.First()
-	for place := range owned.All {
-		if weight := weights.Of(place); weight > 0 {
-			bySlot[place.Slot()], total = bySlot[place.Slot()]+weight, total+weight
+	for bucket := range owned.All {
+		if weight := weights.Of(bucket); weight > 0 {
+			bySlot[bucket.Slot()], total = bySlot[bucket.Slot()]+weight, total+weight
 			if weight > weights.Of(heaviest) {
-				heaviest = place
+				heaviest = bucket
 			}
 		}
 	}
@@ -92,23 +92,23 @@ func halfOfWeight(owned store.PlaceSet, weights kv.Weights) (leaving store.Place
 	}
 	slots := slices.SortedFunc(maps.Keys(bySlot), func(a, b store.Slot) int { return cmp.Or(cmp.Compare(bySlot[b], bySlot[a]), cmp.Compare(a, b)) })
 	best := lighterSide(owned, slots, bySlot)
-	if best.share(total) < evenShare {
+	if best.share(total) < evenFraction {
 		rest := lighterSide(owned, slots[1:], bySlot)
 		if divided := rest.withPartOf(owned.InSlot(slots[0]), weights, total); divided.share(total) > best.share(total) {
 			best = divided
 		}
 	}
-	if best.share(total) < usefulShare {
+	if best.share(total) < usefulFraction {
 		percent := 100 * float64(weights.Of(heaviest)) / float64(total)
-		return "", fmt.Sprintf("%.0f %% of it is in bucket %d of slot %d, probably in one key that ends with %q", percent, heaviest.Bucket(), heaviest.Slot(), []byte{byte(heaviest.Slot())})
+		return "", fmt.Sprintf("%.0f %% of it is in bucket %d of slot %d, probably in one key that ends with %q", percent, heaviest.NumberInSlot(), heaviest.Slot(), []byte{byte(heaviest.Slot())})
 	}
-	return best.places, ""
+	return best.buckets, ""
 }
 
 // side is one of the two halves of a split: its buckets and their total weight.
 type side struct {
-	places store.PlaceSet
-	weight uint64
+	buckets store.BucketSet
+	weight  uint64
 }
 
 // share returns the fraction of total that the lighter half has, if the split separates s from the
@@ -119,10 +119,10 @@ func (s side) share(total uint64) float64 {
 
 // lighterSide distributes the slots, which must be sorted heaviest first, by giving each to the
 // side that is lighter so far (Graham's LPT rule). It returns the side that is lighter at the end.
-func lighterSide(owned store.PlaceSet, slots []store.Slot, weights map[store.Slot]uint64) side {
+func lighterSide(owned store.BucketSet, slots []store.Slot, weights map[store.Slot]uint64) side {
 	var lighter, heavier side
 	for _, slot := range slots {
-		lighter = side{lighter.places.Union(owned.InSlot(slot)), lighter.weight + weights[slot]}
+		lighter = side{lighter.buckets.Union(owned.InSlot(slot)), lighter.weight + weights[slot]}
 		if lighter.weight > heavier.weight {
 			lighter, heavier = heavier, lighter
 		}
@@ -133,15 +133,15 @@ func lighterSide(owned store.PlaceSet, slots []store.Slot, weights map[store.Slo
 // withPartOf returns s extended by some of the first or some of the last buckets of slot, chosen so
 // that its weight comes closest to half of total. Taking buckets only from one end ensures that
 // each shard owns a single contiguous range of buckets in the slot.
-func (s side) withPartOf(slot store.PlaceSet, weights kv.Weights, total uint64) side {
-	best, places := s, slices.Collect(slot.All)
+func (s side) withPartOf(slot store.BucketSet, weights kv.Weights, total uint64) side {
+	best, buckets := s, slices.Collect(slot.All)
 	for range 2 {
-		slices.Reverse(places)
+		slices.Reverse(buckets)
 		weight := s.weight
-		for _, place := range places {
-			if weight += weights.Of(place); (side{weight: weight}).share(total) > best.share(total) {
-				part := slot.Intersection(store.PlaceRange(min(place, places[0]), max(place, places[0])))
-				best = side{s.places.Union(part), weight}
+		for _, bucket := range buckets {
+			if weight += weights.Of(bucket); (side{weight: weight}).share(total) > best.share(total) {
+				part := slot.Intersection(store.BucketRange(min(bucket, buckets[0]), max(bucket, buckets[0])))
+				best = side{s.buckets.Union(part), weight}
 			}
 		}
 	}

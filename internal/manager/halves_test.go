@@ -13,38 +13,38 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// shardPlaces are the places of a cluster, by shard.
-type shardPlaces []store.PlaceSet
+// shardBuckets are the places of a cluster, by shard.
+type shardBuckets []store.BucketSet
 
-func (p *shardPlaces) split(shard int, leaving store.PlaceSet) {
+func (p *shardBuckets) split(shard int, leaving store.BucketSet) {
 	(*p)[shard] = (*p)[shard].Without(leaving)
 	*p = append(*p, leaving)
 }
 
 // splitAll does what 'kvorum cluster split --all' does in a cluster that began with three shards.
-func (p *shardPlaces) splitAll(function store.SlotFunction) {
+func (p *shardBuckets) splitAll(function store.SlotFunction) {
 	for shard := range len(*p) {
 		table := wire.Table{ShardCount: 3, SlotFunction: function.String()}
-		kv.SetPlaces(&table, *p)
-		p.split(shard, halfOfPlaces(&table, wire.Shard(shard)))
+		kv.SetBuckets(&table, *p)
+		p.split(shard, halfOfBuckets(&table, wire.Shard(shard)))
 	}
 }
 
 func weightsOf(keys ...string) kv.Weights {
 	weights := kv.Weights{}
 	for _, key := range keys {
-		place := store.PlaceOf([]byte(key))
-		if weights[place.Slot()] == nil {
-			weights[place.Slot()] = make([]uint64, store.BucketCount)
+		bucket := store.BucketOf([]byte(key))
+		if weights[bucket.Slot()] == nil {
+			weights[bucket.Slot()] = make([]uint64, store.BucketsPerSlot)
 		}
-		weights[place.Slot()][place.Bucket()]++
+		weights[bucket.Slot()][bucket.NumberInSlot()]++
 	}
 	return weights
 }
 
-func weightIn(places store.PlaceSet, weights kv.Weights) (sum uint64) {
-	for place := range places.All {
-		sum += weights.Of(place)
+func weightIn(buckets store.BucketSet, weights kv.Weights) (sum uint64) {
+	for bucket := range buckets.All {
+		sum += weights.Of(bucket)
 	}
 	return sum
 }
@@ -87,8 +87,8 @@ func TestLargestOfTwelveShardsHasAtMost17Percent(t *testing.T) {
 		for n := range keys {
 			keys[n] = key(n)
 		}
-		weights, shards := weightsOf(keys...), shardPlaces(store.LastByte.FirstPlaces(3))
-		bySize := func(a, b store.PlaceSet) int { return cmp.Compare(weightIn(a, weights), weightIn(b, weights)) }
+		weights, shards := weightsOf(keys...), shardBuckets(store.LastByte.FirstBuckets(3))
+		bySize := func(a, b store.BucketSet) int { return cmp.Compare(weightIn(a, weights), weightIn(b, weights)) }
 		for len(shards) < 12 {
 			largest := slices.Index(shards, slices.MaxFunc(shards, bySize))
 			leaving, problem := halfOfWeight(shards[largest], weights)
@@ -98,7 +98,7 @@ func TestLargestOfTwelveShardsHasAtMost17Percent(t *testing.T) {
 			shards.split(largest, leaving)
 		}
 		percent := 100 * float64(weightIn(slices.MaxFunc(shards, bySize), weights)) / float64(len(keys))
-		if t.Logf("%s: the largest shard has %.1f %%", name, percent); percent > 17 || !store.CoversAllPlaces(shards) {
+		if t.Logf("%s: the largest shard has %.1f %%", name, percent); percent > 17 || !store.CoversAllBuckets(shards) {
 			t.Errorf("%s: the shards are %v", name, shards)
 		}
 	}
@@ -124,26 +124,26 @@ func TestSlotIsDividedOnlyIfThatIsNeededAndHelps(t *testing.T) {
 		"nothing":                {nil, false, "nothing to divide"},
 	} {
 		weights := weightsOf(test.keys...)
-		leaving, problem := halfOfWeight(store.AllPlaces(), weights)
+		leaving, problem := halfOfWeight(store.AllBuckets(), weights)
 		if !strings.Contains(problem, test.problem) || (problem == "") != (test.problem == "") {
 			t.Errorf("%s: the problem is %q", name, problem)
 		}
 		share := float64(weightIn(leaving, weights)) / float64(len(test.keys))
-		if problem == "" && (share < evenShare || share > 1-evenShare || strings.Contains(leaving.String(), ":") != test.divides) {
+		if problem == "" && (share < evenFraction || share > 1-evenFraction || strings.Contains(leaving.String(), ":") != test.divides) {
 			t.Errorf("%s: %v leave, with a share of %.2f", name, leaving, share)
 		}
 	}
 }
 
 func TestSplitOfAllKeepsTheRuleUntilASplitByWeight(t *testing.T) {
-	shards := shardPlaces(store.LastByte.FirstPlaces(3))
+	shards := shardBuckets(store.LastByte.FirstBuckets(3))
 	shards.splitAll(store.LastByte)
 	shards.splitAll(store.LastByte)
-	if want := store.LastByte.FirstPlaces(12); !slices.Equal(shards, want) {
+	if want := store.LastByte.FirstBuckets(12); !slices.Equal(shards, want) {
 		t.Errorf("the shards are %v, want %v", shards, want)
 	}
 	shards.split(1, store.WholeSlots('a'))
-	for function, shards := range map[store.SlotFunction]shardPlaces{store.LastByte: shards, store.Hash: store.Hash.FirstPlaces(3)} {
+	for function, shards := range map[store.SlotFunction]shardBuckets{store.LastByte: shards, store.Hash: store.Hash.FirstBuckets(3)} {
 		before := slices.Clone(shards)
 		shards.splitAll(function)
 		for shard, owned := range before {

@@ -105,10 +105,10 @@ func noSnapshot(shard wire.Shard, errs []error) error {
 
 // StartSplit records a split in the slot table. leaving holds the buckets for the new shard, as
 // returned by PlanSplit. StartSplit does not wait for the split to be carried out.
-func (a *ShardAdmin) StartSplit(ctx context.Context, shard wire.Shard, leaving store.PlaceSet) (wire.SplitReply, error) {
+func (a *ShardAdmin) StartSplit(ctx context.Context, shard wire.Shard, leaving store.BucketSet) (wire.SplitReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: shard, Places: leaving})
+	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: shard, Buckets: leaving})
 	return wire.SplitReply{Shard: shard, NewShard: split.NewShard, Slots: kv.SlotsIn(leaving)}, err
 }
 
@@ -120,15 +120,15 @@ func (a *ShardAdmin) divideFor(ctx context.Context, wanted placement.Split) (sto
 		by = wire.ByLoad
 	}
 	leaving, err := a.PlanSplit(ctx, wanted.Shard, by)
-	return store.Split{Parent: wanted.Shard, Places: leaving}, err
+	return store.Split{Parent: wanted.Shard, Buckets: leaving}, err
 }
 
 // PlanSplit returns the buckets that a split would move to the new shard, without changing
 // anything. It fails with CodeConflict if the shard cannot be split now, or if a split by size or
 // load would not help.
-func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.SplitBy) (store.PlaceSet, error) {
+func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.SplitBy) (store.BucketSet, error) {
 	table := a.dir.Routing().Table
-	all := kv.PlacesIn(&table)
+	all := kv.BucketsIn(&table)
 	switch {
 	case isSplitting(table, shard):
 		return "", wire.Errorf(wire.CodeConflict, "another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
@@ -137,7 +137,7 @@ func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.Sp
 	case len(all) >= store.MaxShards:
 		return "", wire.Errorf(wire.CodeConflict, "the cluster has %d shards, which is the limit", len(all))
 	case by == "":
-		return halfOfPlaces(&table, shard), nil
+		return halfOfBuckets(&table, shard), nil
 	}
 	weights, err := a.weigh(ctx, shard, by)
 	if err != nil {

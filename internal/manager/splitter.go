@@ -179,7 +179,7 @@ func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, sp
 	defer cancel()
 	for range 2 {
 		if err := await.All(ready, func(_ int, m store.Member) error {
-			return sp.dir.TargetFor(split.Parent, wire.Member(m)).Admin.PrepareSplit(ctx, split.Places)
+			return sp.dir.TargetFor(split.Parent, wire.Member(m)).Admin.PrepareSplit(ctx, split.Buckets)
 		}); err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func (sp *splitter) prepareReadReplicas(ctx context.Context, split store.Split) 
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
 	for _, m := range sp.dir.Routing().Table.ReadReplicas[split.Parent] {
-		calls.Go(func() { _ = sp.dir.TargetFor(split.Parent, m).Admin.PrepareSplit(ctx, split.Places) })
+		calls.Go(func() { _ = sp.dir.TargetFor(split.Parent, m).Admin.PrepareSplit(ctx, split.Buckets) })
 	}
 	return func() { cancel(); calls.Wait() }
 }
@@ -257,7 +257,7 @@ func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split s
 	if _, err := changeSplit(ctx, sp.shards, 0, store.CommandAdvanceSplit, next); err != nil {
 		return err
 	}
-	sp.log.Info("a split has reached its next state", "shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Places)), "state", next.State)
+	sp.log.Info("a split has reached its next state", "shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Buckets)), "state", next.State)
 	return nil
 }
 

@@ -110,7 +110,7 @@ func (h *hangingReader) TargetFor(shard wire.Shard, m wire.Member) kv.Target {
 	return h.fakeCluster.TargetFor(shard, m)
 }
 
-func (h *hangingReader) PrepareSplit(ctx context.Context, _ store.PlaceSet) error {
+func (h *hangingReader) PrepareSplit(ctx context.Context, _ store.BucketSet) error {
 	h.wasAsked = true
 	<-ctx.Done()
 	return ctx.Err()

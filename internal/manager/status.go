@@ -90,7 +90,7 @@ func (s *Status) statusOfKnownReplicas(ctx context.Context, shard wire.Shard) wi
 	voters, readers := routing.Members[shard], routing.Table.ReadReplicas[shard]
 	members := slices.Concat(voters, readers)
 	all := make([]wire.ReplicaStatus, len(members))
-	status := wire.ShardStatus{Shard: shard, Slots: kv.SlotsIn(kv.PlacesIn(&routing.Table)[shard]), Replicas: all[:len(voters):len(voters)], ReadReplicas: all[len(voters):]}
+	status := wire.ShardStatus{Shard: shard, Slots: kv.SlotsIn(kv.BucketsIn(&routing.Table)[shard]), Replicas: all[:len(voters):len(voters)], ReadReplicas: all[len(voters):]}
 	var calls sync.WaitGroup
 	for i, member := range members {
 		calls.Go(func() {

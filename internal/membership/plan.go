@@ -50,11 +50,11 @@ type Plan struct {
 // move afterwards.
 func newPlan(id string, settings Settings, nodes []Node) Plan {
 	p := Plan{ID: id, Settings: settings, Nodes: nodes}
-	var places []placement.Node
+	var candidates []placement.Node
 	for _, n := range nodes {
-		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone, NonVoting: n.NonVoting, Capacity: int64(n.Capacity)})
+		candidates = append(candidates, placement.Node{Name: n.Name, Zone: n.Zone, NonVoting: n.NonVoting, Capacity: int64(n.Capacity)})
 	}
-	for _, s := range placement.Create(places, int(settings.ShardCount), int(settings.Replicas)) {
+	for _, s := range placement.Create(candidates, int(settings.ShardCount), int(settings.Replicas)) {
 		names := []string{s.Leader}
 		for _, name := range s.Voters {
 			if name != s.Leader {

@@ -89,11 +89,11 @@ type mount struct {
 func mounts(root fs.FS) (found []mount) {
 	for line := range strings.Lines(read(root, "proc/self/mountinfo")) {
 		before, after, _ := strings.Cut(line, " - ")
-		place, kind := strings.Fields(before), strings.Fields(after)
-		if len(place) < 5 || len(kind) < 3 {
+		mountFields, kind := strings.Fields(before), strings.Fields(after)
+		if len(mountFields) < 5 || len(kind) < 3 {
 			continue
 		}
-		m := mount{root: unescape(place[3]), point: strings.TrimPrefix(unescape(place[4]), "/")}
+		m := mount{root: unescape(mountFields[3]), point: strings.TrimPrefix(unescape(mountFields[4]), "/")}
 		switch {
 		case kind[0] == "cgroup2":
 			m.version = 2

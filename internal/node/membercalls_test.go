@@ -30,7 +30,7 @@ var callValues = map[byte][]string{
 	'#': {"0", "1", "2", "3", "4", "5", "9", "16", "36", "38", "39", "40", "48", "255", "256", "1099511627776", "4294967295", "18446744073709551615", "-1"},
 	'$': {"", "n1", "n2", "n1~1", "a", "b", "00", "..", "127.0.0.1:7080", "127.0.0.2:7080", strings.Repeat("a", 300), strings.Repeat("a", 2000)},
 	'^': {"", "Yg==", "YQ==", "YWI=", strings.Repeat("YWFh", 400)}, // in base64
-	'@': {store.WholeSlots('b').String(), store.WholeSlots('a').String(), store.WholeSlots('b', 'd').String(), "", store.AllPlaces().String(), "98:0-127"},
+	'@': {store.WholeSlots('b').String(), store.WholeSlots('a').String(), store.WholeSlots('b', 'd').String(), "", store.AllBuckets().String(), "98:0-127"},
 	'!': {"false", "true"},
 	'%': {"\x02", "\x00", "\x01", "\x03", "\x04", "\x05", "\x06", "\x7f"}, // a number in a frame
 }
@@ -64,7 +64,7 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/batch", batchHeader + someWrite + someGet},
 	{"POST", "/v1/shard/batch", batchHeader + somePut + someGet},
 	{"POST", "/v1/shard/transaction?waits", ""}, // see transactionStep
-	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Places: store.WholeSlots('b')}}}}))},
+	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Buckets: store.WholeSlots('b')}}}}))},
 	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"places":"@","after":[{"shard":#,"revision":#},{"shard":#,"revision":#}]}`},
 	{"POST", "/v1/shard/prepare-restore", `#`},
 	{"POST", "/v1/shard/plan-automatic-split", `{"Parent":#,"Places":"@","Epoch":#}`},

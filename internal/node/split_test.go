@@ -22,7 +22,7 @@ func partOf(t *testing.T, replica string, newShard wire.Shard) *store.SplitSnaps
 	m.Configure(1, 1, []string{replica}, nil)
 	for i, c := range []store.Command{
 		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "single", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}},
-		{Kind: store.CommandSplit, Split: &store.Split{NewShard: newShard, Places: store.WholeSlots('a'), Epoch: 2}},
+		{Kind: store.CommandSplit, Split: &store.Split{NewShard: newShard, Buckets: store.WholeSlots('a'), Epoch: 2}},
 	} {
 		if _, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})); err != nil {
 			t.Fatal(err)

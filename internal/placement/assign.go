@@ -14,8 +14,8 @@ type item struct {
 
 // choice is a node that may hold a copy of an item, and the cost of putting the copy there.
 type choice struct {
-	place int
-	cost  cost
+	nodeIndex int
+	cost      cost
 }
 
 func (a cost) plus(b cost, times int64) cost {
@@ -46,8 +46,8 @@ func (a cost) less(b cost) bool {
 func assign(items []item, zones []int, shares []int64) [][]int {
 	const sink = 0
 	g := newGraph(1 + len(zones))
-	for place := range zones {
-		g.add(arc{from: 1 + place, to: sink, limit: len(items), price: cost{uneven: shares[place]}, rise: cost{uneven: shares[place]}})
+	for nodeIndex := range zones {
+		g.add(arc{from: 1 + nodeIndex, to: sink, limit: len(items), price: cost{uneven: shares[nodeIndex]}, rise: cost{uneven: shares[nodeIndex]}})
 	}
 	arcs := make([][]int, len(items)) // index of the arc for each choice of each item
 	for i, it := range items {
@@ -59,26 +59,26 @@ func assign(items []item, zones []int, shares []int64) [][]int {
 				arcs[i] = append(arcs[i], g.add(arc{from: from, to: sink, limit: 1, price: c.cost}))
 				continue
 			}
-			zone := zones[c.place]
+			zone := zones[c.nodeIndex]
 			if inZone[zone] == 0 {
 				inZone[zone] = g.vertex()
 				it.enterZone(g, zone, from, inZone[zone])
 			}
-			arcs[i] = append(arcs[i], g.add(arc{from: inZone[zone], to: 1 + c.place, limit: 1, price: c.cost}))
+			arcs[i] = append(arcs[i], g.add(arc{from: inZone[zone], to: 1 + c.nodeIndex, limit: 1, price: c.cost}))
 		}
 		for range it.copies {
 			g.push(from, sink)
 		}
 	}
-	places := make([][]int, len(items))
+	nodeIndexes := make([][]int, len(items))
 	for i, it := range items {
 		for j, c := range it.choices {
 			if g.arcs[arcs[i][j]].flow > 0 {
-				places[i] = append(places[i], c.place)
+				nodeIndexes[i] = append(nodeIndexes[i], c.nodeIndex)
 			}
 		}
 	}
-	return places
+	return nodeIndexes
 }
 
 // enterZone adds the arcs that lead from the vertex of an item to the item's vertex for one zone.
@@ -105,11 +105,11 @@ func assignWithCapacity(items []item, zones []int, shares, capacity []int64, lim
 		if slices.ContainsFunc(limits, func(l softLimit) bool { return l.charge(items, at) }) {
 			continue
 		}
-		i, place := tooMuch(items, at, capacity)
+		i, nodeIndex := findOverflow(items, at, capacity)
 		if i < 0 {
 			return at
 		}
-		items[i].choices = slices.DeleteFunc(items[i].choices, func(c choice) bool { return c.place == place })
+		items[i].choices = slices.DeleteFunc(items[i].choices, func(c choice) bool { return c.nodeIndex == nodeIndex })
 	}
 }
 
@@ -125,22 +125,22 @@ type softLimit struct {
 // every other choice that does not fit next to them. A choice that is larger than the whole room
 // always gets the cost.
 func (l softLimit) charge(items []item, at [][]int) (charged bool) {
-	type copyOn struct{ item, place int }
+	type copyOn struct{ item, nodeIndex int }
 	left, exceeded, fits := slices.Clone(l.room), make([]bool, len(l.room)), map[copyOn]bool{}
 	each(items, at, func(i int, c choice) {
 		switch size := c.cost[bytes]; {
 		case size == 0 || c.cost[l.component] > 0:
-		case size <= left[c.place]:
-			left[c.place] -= size
-			fits[copyOn{i, c.place}] = true
+		case size <= left[c.nodeIndex]:
+			left[c.nodeIndex] -= size
+			fits[copyOn{i, c.nodeIndex}] = true
 		default:
-			exceeded[c.place], charged = true, true
+			exceeded[c.nodeIndex], charged = true, true
 		}
 	})
 	for i, it := range items {
 		for j, c := range it.choices {
 			size := c.cost[bytes]
-			if size > max(l.room[c.place], 0) || exceeded[c.place] && size > max(left[c.place], 0) && !fits[copyOn{i, c.place}] {
+			if size > max(l.room[c.nodeIndex], 0) || exceeded[c.nodeIndex] && size > max(left[c.nodeIndex], 0) && !fits[copyOn{i, c.nodeIndex}] {
 				it.choices[j].cost[l.component] = 1
 			}
 		}
@@ -148,25 +148,26 @@ func (l softLimit) charge(items []item, at [][]int) (charged bool) {
 	return charged
 }
 
-// tooMuch finds a node that would receive more bytes than its capacity allows, and returns an item
-// to take off that node, together with the node's index. It picks the smallest copy that removes
-// the excess, or the largest copy if none is big enough. It returns -1, -1 if all copies fit.
-func tooMuch(items []item, at [][]int, capacity []int64) (index, place int) {
+// findOverflow finds a node that would receive more bytes than its capacity allows, and returns an
+// item to take off that node, together with the node's index. It picks the smallest copy that
+// removes the excess, or the largest copy if none is big enough. It returns -1, -1 if all copies
+// fit.
+func findOverflow(items []item, at [][]int, capacity []int64) (index, nodeIndex int) {
 	copied := make([]int64, len(capacity))
-	each(items, at, func(_ int, c choice) { copied[c.place] += c.cost[bytes] })
-	for place, sum := range copied {
-		excess := sum - max(capacity[place], 0)
+	each(items, at, func(_ int, c choice) { copied[c.nodeIndex] += c.cost[bytes] })
+	for nodeIndex, sum := range copied {
+		excess := sum - max(capacity[nodeIndex], 0)
 		if excess <= 0 {
 			continue
 		}
 		index, size := -1, int64(0)
 		each(items, at, func(i int, c choice) {
 			b := c.cost[bytes]
-			if c.place == place && b > 0 && (index < 0 || b >= excess && (size < excess || b < size) || b < excess && b > size) {
+			if c.nodeIndex == nodeIndex && b > 0 && (index < 0 || b >= excess && (size < excess || b < size) || b < excess && b > size) {
 				index, size = i, b
 			}
 		})
-		return index, place
+		return index, nodeIndex
 	}
 	return -1, -1
 }
@@ -175,7 +176,7 @@ func tooMuch(items []item, at [][]int, capacity []int64) (index, place int) {
 func each(items []item, at [][]int, f func(i int, c choice)) {
 	for i, it := range items {
 		for _, c := range it.choices {
-			if slices.Contains(at[i], c.place) {
+			if slices.Contains(at[i], c.nodeIndex) {
 				f(i, c)
 			}
 		}

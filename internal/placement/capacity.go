@@ -10,11 +10,11 @@ import (
 // the threshold at which the node would give that replica away again, so replicas do not move back
 // and forth.
 const (
-	evenUpTo     = 0.70 // limit for copies that only even out replica counts or bytes
-	almostFull   = 0.80 // a fuller node gives replicas away; they may fill other nodes up to this limit
-	zonesUpTo    = 0.85 // limit for copies that improve the spread of a shard over zones
-	quiteFull    = 0.95 // a fuller node gives replicas away even if their shards then span fewer zones
-	reliefMargin = 0.10 // the receiver of such a replica must stay this far below the giver's fullness
+	balanceFillLimit = 0.70 // limit for copies that only even out replica counts or bytes
+	almostFull       = 0.80 // a fuller node gives replicas away; they may fill other nodes up to this limit
+	zoneFillLimit    = 0.85 // limit for copies that improve the spread of a shard over zones
+	criticallyFull   = 0.95 // a fuller node gives replicas away even if their shards then span fewer zones
+	reliefMargin     = 0.10 // the receiver of such a replica must stay this far below the giver's fullness
 
 	// sameSize is the capacity ratio down to which two nodes count as equally large. Machines of
 	// the same type differ slightly in memory, and such differences should not move replicas.
@@ -108,19 +108,19 @@ func (c *Cluster) relieve(items []item, at [][]int) {
 	for move, found := r.best(); found; move, found = r.best() {
 		r.count(move.shard, move.from, -1)
 		r.count(move.shard, move.to, 1)
-		at[move.shard][slices.Index(at[move.shard], move.from.place)] = move.to.place
+		at[move.shard][slices.Index(at[move.shard], move.from.nodeIndex)] = move.to.nodeIndex
 		slices.Sort(at[move.shard])
 	}
 }
 
 func (r *relief) count(shard int, on choice, times int64) {
-	r.held[on.place] += times * r.cluster.Shards[shard].Bytes
-	r.free[on.place] -= times * on.cost[bytes]
+	r.held[on.nodeIndex] += times * r.cluster.Shards[shard].Bytes
+	r.free[on.nodeIndex] -= times * on.cost[bytes]
 }
 
 func (r *relief) best() (best reliefMove, found bool) {
 	each(r.items, r.at, func(shard int, from choice) {
-		if r.fullness(from.place, 0) <= almostFull || from.cost[leaving] > 0 {
+		if r.fullness(from.nodeIndex, 0) <= almostFull || from.cost[leaving] > 0 {
 			return
 		}
 		for _, to := range r.items[shard].choices {
@@ -138,28 +138,28 @@ func (r *relief) best() (best reliefMove, found bool) {
 // moves from the fullest node, moves that leave the fuller of the two nodes least full, and moves
 // to the emptiest node.
 func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool) {
-	size, was := r.cluster.Shards[shard].Bytes, r.fullness(from.place, 0)
-	if size == 0 || to.cost[leaving] > 0 || slices.Contains(r.at[shard], to.place) ||
-		to.cost[bytes] > max(r.free[to.place], 0) || r.fullness(to.place, size) > was-reliefMargin {
+	size, was := r.cluster.Shards[shard].Bytes, r.fullness(from.nodeIndex, 0)
+	if size == 0 || to.cost[leaving] > 0 || slices.Contains(r.at[shard], to.nodeIndex) ||
+		to.cost[bytes] > max(r.free[to.nodeIndex], 0) || r.fullness(to.nodeIndex, size) > was-reliefMargin {
 		return move, false
 	}
 	var others []string
-	for _, place := range r.at[shard] {
-		if place != from.place {
-			others = append(others, r.cluster.Nodes[place].Name)
+	for _, nodeIndex := range r.at[shard] {
+		if nodeIndex != from.nodeIndex {
+			others = append(others, r.cluster.Nodes[nodeIndex].Name)
 		}
 	}
 	others = r.cluster.staying(others)
-	inZoneOf := func(c choice) int { return r.cluster.othersInZone(others, r.cluster.Nodes[c.place].Name) }
+	inZoneOf := func(c choice) int { return r.cluster.othersInZone(others, r.cluster.Nodes[c.nodeIndex].Name) }
 	morePairs := max(inZoneOf(to)-inZoneOf(from), 0)
-	if nodes := r.cluster.Nodes; r.cluster.isInLeaderZone(&nodes[from.place]) && !r.cluster.isInLeaderZone(&nodes[to.place]) && inZoneOf(from) == 0 {
+	if nodes := r.cluster.Nodes; r.cluster.isInLeaderZone(&nodes[from.nodeIndex]) && !r.cluster.isInLeaderZone(&nodes[to.nodeIndex]) && inZoneOf(from) == 0 {
 		morePairs++ // count leaving the leader zone as losing a zone, or the next plan would undo the move
 	}
-	after := max(r.fullness(from.place, -size), r.fullness(to.place, size))
-	rank := [5]float64{float64(morePairs), float64(to.cost[moves]), -was, after, r.fullness(to.place, size)}
-	return reliefMove{shard, from, to, rank}, morePairs == 0 || was > quiteFull
+	after := max(r.fullness(from.nodeIndex, -size), r.fullness(to.nodeIndex, size))
+	rank := [5]float64{float64(morePairs), float64(to.cost[moves]), -was, after, r.fullness(to.nodeIndex, size)}
+	return reliefMove{shard, from, to, rank}, morePairs == 0 || was > criticallyFull
 }
 
-func (r *relief) fullness(place int, more int64) float64 {
-	return r.cluster.Nodes[place].fullness(r.held[place] + more)
+func (r *relief) fullness(nodeIndex int, more int64) float64 {
+	return r.cluster.Nodes[nodeIndex].fullness(r.held[nodeIndex] + more)
 }

@@ -20,15 +20,15 @@ func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) 
 		prices := slices.Repeat([]int64{-1}, len(zones))
 		for _, c := range it.choices {
 			if c.cost[leaving] == 0 {
-				prices[c.place] = c.cost[bytes] + c.cost[moves]
+				prices[c.nodeIndex] = c.cost[bytes] + c.cost[moves]
 			}
 		}
 		s.weights, s.homes = append(s.weights, it.weight), append(s.homes, it.home)
 		s.prices = append(s.prices, prices)
-		for _, place := range at[i] {
-			s.on[place] = append(s.on[place], i)
-			s.held[place] += it.weight
-			s.capacity[place] -= max(prices[place], 0)
+		for _, nodeIndex := range at[i] {
+			s.on[nodeIndex] = append(s.on[nodeIndex], i)
+			s.held[nodeIndex] += it.weight
+			s.capacity[nodeIndex] -= max(prices[nodeIndex], 0)
 		}
 	}
 	return s
@@ -133,8 +133,8 @@ func (s *spread) mayMove(x, from, to int) bool {
 
 // copiesIn counts the copies of an item in a zone.
 func (s *spread) copiesIn(zone, x int) (copies int) {
-	for place, items := range s.on {
-		if s.zones[place] == zone && slices.Contains(items, x) {
+	for nodeIndex, items := range s.on {
+		if s.zones[nodeIndex] == zone && slices.Contains(items, x) {
 			copies++
 		}
 	}
@@ -158,12 +158,12 @@ func (s *spread) move(x, from, to int) {
 	s.held[to] += s.weights[x]
 }
 
-// places returns the node indexes of each item.
-func (s *spread) places() [][]int {
+// nodeIndexes returns the node indexes of each item.
+func (s *spread) nodeIndexes() [][]int {
 	at := make([][]int, len(s.weights))
-	for place, items := range s.on {
+	for nodeIndex, items := range s.on {
 		for _, i := range items {
-			at[i] = append(at[i], place)
+			at[i] = append(at[i], nodeIndex)
 		}
 	}
 	return at

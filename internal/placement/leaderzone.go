@@ -7,8 +7,8 @@ func (c *Cluster) isInLeaderZone(n *Node) bool { return c.LeaderZone != "" && n.
 // leaderZoneNumber returns the number that Cluster.zones assigns to the leader zone, or 0 if there
 // is no such zone. Each shard needs a voter in that zone.
 func (c *Cluster) leaderZoneNumber() int {
-	for place, zone := range c.zones() {
-		if c.isInLeaderZone(&c.Nodes[place]) {
+	for nodeIndex, zone := range c.zones() {
+		if c.isInLeaderZone(&c.Nodes[nodeIndex]) {
 			return zone
 		}
 	}
@@ -19,7 +19,7 @@ func (c *Cluster) leaderZoneNumber() int {
 // are not being drained. If there is no such candidate, it returns choices unchanged.
 func (c *Cluster) preferLeaderZone(choices []choice) []choice {
 	preferred := slices.DeleteFunc(slices.Clone(choices), func(one choice) bool {
-		n := &c.Nodes[one.place]
+		n := &c.Nodes[one.nodeIndex]
 		return !c.isInLeaderZone(n) || n.Draining
 	})
 	if len(preferred) == 0 {

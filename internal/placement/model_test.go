@@ -49,7 +49,7 @@ func newModel(c Cluster) *model {
 
 func (m *model) noteFullNodes() {
 	c := m.cluster()
-	m.hadFullNode = m.hadFullNode || slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.fullness(c.stored(n.Name)) > quiteFull })
+	m.hadFullNode = m.hadFullNode || slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.fullness(c.stored(n.Name)) > criticallyFull })
 }
 
 // reachableVoters counts the voters that answer, and the zones of those that need not leave their

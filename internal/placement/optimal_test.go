@@ -20,19 +20,19 @@ type sets []uint
 // most replicas.
 func forEachPlacement(shards, nodes, fewest, most int, f func(sets)) {
 	at := make(sets, shards)
-	var place func(shard int)
-	place = func(shard int) {
+	var nodeIndex func(shard int)
+	nodeIndex = func(shard int) {
 		if shard == shards {
 			f(at)
 			return
 		}
 		for at[shard] = 0; at[shard] < 1<<nodes; at[shard]++ {
 			if n := bits.OnesCount(at[shard]); n >= fewest && n <= most {
-				place(shard + 1)
+				nodeIndex(shard + 1)
 			}
 		}
 	}
-	place(0)
+	nodeIndex(0)
 }
 
 func members(set uint) (nodes []int) {

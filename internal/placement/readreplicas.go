@@ -19,7 +19,7 @@ type readZone struct {
 // readZones returns the zones that have non-voting nodes, sorted by name.
 func (c *Cluster) readZones() (zones []*readZone) {
 	shares := c.shares()
-	for place, n := range c.Nodes {
+	for nodeIndex, n := range c.Nodes {
 		if !n.NonVoting {
 			continue
 		}
@@ -27,7 +27,7 @@ func (c *Cluster) readZones() (zones []*readZone) {
 		if at < 0 {
 			at, zones = len(zones), append(zones, &readZone{cluster: c, name: n.Zone, held: map[string]int{}, shares: map[string]int64{}})
 		}
-		zones[at].held[n.Name], zones[at].shares[n.Name] = 0, shares[place]
+		zones[at].held[n.Name], zones[at].shares[n.Name] = 0, shares[nodeIndex]
 	}
 	for _, z := range zones {
 		for i := range c.Shards {

@@ -15,10 +15,10 @@ type cost [costComponents]int64
 const (
 	unplaced     = iota // copies that are assigned to no node
 	leaving             // copies on nodes that are being drained or replaced
-	overfilling         // new copies that fill a node beyond zonesUpTo
+	overfilling         // new copies that fill a node beyond zoneFillLimit
 	awayFromHome        // copies of an item with a home zone, except for the first copy in that zone
 	sameZone            // pairs of copies of an item in one zone
-	filling             // new copies that fill a node beyond evenUpTo
+	filling             // new copies that fill a node beyond balanceFillLimit
 	uneven              // grows with the square of the number of copies on each node, weighted by Cluster.shares
 	bytes               // bytes that have to be copied
 	moves               // copies that change their node
@@ -78,28 +78,28 @@ const learnerTimeout = 10 * time.Second
 // target computes the desired placement. For each shard it returns the nodes that should hold its
 // voters, and the node that should lead it, or "" if no node can.
 func (c *Cluster) target() (voters [][]string, leaders []string) {
-	zones, shares, room := c.zones(), c.shares(), c.room(evenUpTo)
+	zones, shares, room := c.zones(), c.shares(), c.room(balanceFillLimit)
 	capacity := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
 		capacity[i] = n.FreeBytes
 	}
 	items := c.replicaItems()
-	at := assignWithCapacity(items, zones, shares, capacity, softLimit{overfilling, c.room(zonesUpTo)}, softLimit{filling, room})
+	at := assignWithCapacity(items, zones, shares, capacity, softLimit{overfilling, c.room(zoneFillLimit)}, softLimit{filling, room})
 	replicas := newSpread(items, at, zones, shares, room)
 	replicas.exchange(replicaExchange, replicaExchange)
-	at = replicas.places()
+	at = replicas.nodeIndexes()
 	c.relieve(items, at)
 
 	items, shares = c.leaderItems(at), slices.Repeat([]int64{1}, len(zones)) // leading takes no space
 	leads := newSpread(items, assign(items, zones, shares), zones, shares, slices.Repeat([]int64{math.MaxInt64 / 2}, len(zones)))
 	leads.exchange(leaderExchange, leaderExchangeEnd)
-	for i, places := range leads.places() {
+	for i, nodeIndexes := range leads.nodeIndexes() {
 		names, leader := []string{}, ""
-		for _, place := range at[i] {
-			names = append(names, c.Nodes[place].Name)
+		for _, nodeIndex := range at[i] {
+			names = append(names, c.Nodes[nodeIndex].Name)
 		}
-		for _, place := range places {
-			leader = c.Nodes[place].Name
+		for _, nodeIndex := range nodeIndexes {
+			leader = c.Nodes[nodeIndex].Name
 		}
 		voters, leaders = append(voters, names), append(leaders, leader)
 	}
@@ -124,9 +124,9 @@ func (c *Cluster) zones() (numbers []int) {
 func (c *Cluster) replicaItems() []item {
 	items := make([]item, len(c.Shards))
 	full, home := make([]int64, len(c.Nodes)), c.leaderZoneNumber()
-	for place, n := range c.Nodes {
+	for nodeIndex, n := range c.Nodes {
 		_, held := c.held(n.Name)
-		full[place] = held >> 20
+		full[nodeIndex] = held >> 20
 	}
 	for i := range c.Shards {
 		s := &c.Shards[i]
@@ -136,19 +136,19 @@ func (c *Cluster) replicaItems() []item {
 			it.copies = len(s.Voters)
 		}
 		spare := c.spareOnFailingDisks(s, it.copies)
-		for place := range c.Nodes {
-			n := &c.Nodes[place]
+		for nodeIndex := range c.Nodes {
+			n := &c.Nodes[nodeIndex]
 			votes, learns := slices.Contains(s.Voters, n.Name), slices.Contains(s.Learners, n.Name)
 			switch {
 			case slices.Contains(spare, n.Name):
 			case votes && c.leaves(n) && !n.isReachable():
-				it.choices = append(it.choices, choice{place, cost{leaving: 2}})
+				it.choices = append(it.choices, choice{nodeIndex, cost{leaving: 2}})
 			case votes && c.leaves(n):
-				it.choices = append(it.choices, choice{place, cost{leaving: 1}})
+				it.choices = append(it.choices, choice{nodeIndex, cost{leaving: 1}})
 			case votes, learns && n.usable() && !waits:
-				it.choices = append(it.choices, choice{place, cost{fullness: full[place]}})
+				it.choices = append(it.choices, choice{nodeIndex, cost{fullness: full[nodeIndex]}})
 			case n.usable() && s.Bytes <= n.FreeBytes && !waits:
-				it.choices = append(it.choices, choice{place, cost{bytes: s.Bytes, moves: 1, fullness: full[place]}})
+				it.choices = append(it.choices, choice{nodeIndex, cost{bytes: s.Bytes, moves: 1, fullness: full[nodeIndex]}})
 			}
 		}
 		items[i] = it
@@ -187,8 +187,8 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 		s := &c.Shards[i]
 		it := item{copies: 1, weight: s.Load + quietShard}
 		var failing []choice
-		for _, place := range at[i] {
-			n, price := &c.Nodes[place], cost{}
+		for _, nodeIndex := range at[i] {
+			n, price := &c.Nodes[nodeIndex], cost{}
 			if n.Name != s.Leader {
 				price[moves] = 1
 			}
@@ -198,9 +198,9 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 			switch {
 			case !n.isReachable() || c.waits(s) != reason{} && n.Name != s.Leader:
 			case (n.DiskFails || n.SlowLink) && n.Name != s.Leader:
-				failing = append(failing, choice{place, price})
+				failing = append(failing, choice{nodeIndex, price})
 			default:
-				it.choices = append(it.choices, choice{place, price})
+				it.choices = append(it.choices, choice{nodeIndex, price})
 			}
 		}
 		if len(it.choices) == 0 { // no healthy candidate is left, so accept one with a failing disk or a slow link

@@ -14,9 +14,9 @@ const (
 	// Beyond that they only add overhead, because the same requests are spread over more Raft logs.
 	ShardsPerNode = 3
 
-	// By default, a shard counts as large if it takes up the fraction largeShare of a node's
+	// By default, a shard counts as large if it takes up the fraction largeFraction of a node's
 	// capacity and holds at least leastLargeBytes.
-	largeShare      = 0.25
+	largeFraction   = 0.25
 	leastLargeBytes = 8 << 20
 	// splitGain decides whether a split by load is worthwhile. After the split, each node that
 	// leads one of the halves must have a total load of at most this fraction of the original
@@ -73,8 +73,8 @@ func (c *Cluster) isAtRest() bool {
 // node that has no voter of the shard yet.
 func (c *Cluster) splitBySize(usable []Node, limits SplitLimits) (Split, bool) {
 	slices.SortFunc(usable, func(a, b Node) int { return cmp.Compare(a.Capacity, b.Capacity) })
-	large := cmp.Or(limits.Bytes, max(int64(largeShare*float64(usable[len(usable)/2].Capacity)), leastLargeBytes))
-	room := c.room(evenUpTo)
+	large := cmp.Or(limits.Bytes, max(int64(largeFraction*float64(usable[len(usable)/2].Capacity)), leastLargeBytes))
+	room := c.room(balanceFillLimit)
 	for _, s := range c.descending(func(s Shard) int64 { return s.Bytes }) {
 		if s.Bytes < large || s.NotBySize {
 			continue

@@ -105,7 +105,7 @@ func TestOperatorOnlyAddsMachines(t *testing.T) {
 			t.Errorf("%d shards", len(c.Shards))
 		}
 		for _, n := range c.Nodes {
-			if _, led := c.led(n.Name); n.fullness(c.stored(n.Name)) > evenUpTo || led > max(5000, 2*load/int64(nodes)) {
+			if _, led := c.led(n.Name); n.fullness(c.stored(n.Name)) > balanceFillLimit || led > max(5000, 2*load/int64(nodes)) {
 				t.Errorf("node %s has %d GB, and leads %d operations a second: %+v", n.Name, c.stored(n.Name)/gigabyte, led, c.Shards)
 			}
 		}

@@ -35,7 +35,7 @@ func TestMembersChangeOnlyAsPlanned(t *testing.T) {
 			"removal planned for an old configuration":    {kv.RemoveMember, "n8~a", planned, "have changed"},
 			"planned on nothing":                          {kv.AddLearner, "n9~a", 0, "must name"},
 			"removal of the leader":                       {kv.RemoveMember, leader.ID(), now, "hand over"},
-			"promotion of a replica that is not a member": {kv.PromoteMember, "n9~a", now, "no learner"},
+			"promotion of a replica that is not a member": {kv.PromoteMember, "n9~a", now, "not a learner"},
 		} {
 			err := leader.ChangeMember(t.Context(), test.change, test.id, test.configuration)
 			var refusal *Error
@@ -60,7 +60,7 @@ func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
 		planned := leader.View().Configuration().Index
 		s.logs[1].hold()
 		s.logs[2].hold()
-		split := leader.Start(store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Places: store.WholeSlots('a'), Epoch: 2}})
+		split := leader.Start(store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2}})
 		eventually(t, "the split to be in the log", func() bool { return s.logs[1].waiting.Load() > 0 && s.logs[2].waiting.Load() > 0 })
 		removed := make(chan error, 1)
 		go func() { removed <- leader.ChangeMember(t.Context(), kv.RemoveMember, "n2", planned) }()
@@ -83,7 +83,7 @@ func TestRemovalThatWaitsForASplitWritesNothing(t *testing.T) {
 		s.lead(0)
 		s.mustPut("a", "1")
 		leader := s.nodes[0]
-		if _, err := leader.Propose(t.Context(), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Places: store.WholeSlots('a'), Epoch: 2}}); err != nil {
+		if _, err := leader.Propose(t.Context(), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2}}); err != nil {
 			t.Fatal(err)
 		}
 		before := leader.raft().LastIndex()

@@ -55,7 +55,7 @@ func (e *env) applied(result store.Result, term, index uint64) kv.Applied {
 }
 
 // PrepareSplit is store.StateMachine.PrepareSplit.
-func (c *Controller) PrepareSplit(leaving store.PlaceSet) { c.fsm.machine.PrepareSplit(leaving) }
+func (c *Controller) PrepareSplit(leaving store.BucketSet) { c.fsm.machine.PrepareSplit(leaving) }
 
 // ConfirmNoOp answers a command from the view of a linearizable read, if it would change nothing.
 func (c *Controller) ConfirmNoOp(view *store.View, read wire.Receipt, command store.Command) (applied kv.Applied, isNoOp bool) {

@@ -196,9 +196,9 @@ func (q *proposalQueue) close() {
 // MaxHold is how long writes are held at most.
 const MaxHold = time.Second
 
-// All holds together take one part in holdDivisor of the time. This is a token bucket: a hold may
-// begin while the earlier holds exceed that fraction by no more than its burst. Backups have the
-// larger burst, so that listings cannot prevent a backup. It covers all attempts of one backup.
+// A token bucket limits all holds together to 1/holdDivisor of the time. A hold may begin while the
+// earlier holds exceed that fraction by no more than the burst for its kind. Backups have the
+// larger burst, which covers all attempts of one backup, so that listings cannot prevent a backup.
 const (
 	holdDivisor  = 10
 	listingBurst = 200 * time.Millisecond

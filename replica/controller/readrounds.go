@@ -81,8 +81,8 @@ func (b *readRounds) join() *sharedRound {
 // claimOpenRound reports whether the open round may start now. If so, the caller is responsible for
 // running it. The caller holds mu.
 func (b *readRounds) claimOpenRound() bool {
-	hasPlace := b.mu.running == 0 || b.mu.running < b.mu.window.entries && !b.mu.inGap
-	if b.mu.open == nil || b.mu.gathering || !hasPlace {
+	hasRoom := b.mu.running == 0 || b.mu.running < b.mu.window.entries && !b.mu.inGap
+	if b.mu.open == nil || b.mu.gathering || !hasRoom {
 		return false
 	}
 	b.mu.running++

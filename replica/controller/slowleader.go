@@ -55,9 +55,9 @@ type slowLeaderCheck struct {
 	replaced                 atomic.Value // id of the last leader that was refused
 
 	// These belong to run.
-	uselessUntil time.Time     // no new leader is replaced before this time; zero once the last change of leader has helped
-	lastLate     time.Time     // when a leader was last suspected
-	pause        time.Duration // the length of the last pause after the other links were slow, too
+	noReplacementUntil time.Time     // no new leader is replaced before this time; zero once the last change of leader has helped
+	lastLate           time.Time     // when a leader was last suspected
+	pause              time.Duration // the length of the last pause after the other links were slow, too
 }
 
 // timedTerm remembers a term for a limited time. The zero value holds no term.
@@ -138,18 +138,18 @@ func (s *slowLeaderCheck) run() {
 			term, leader = now, named
 		}
 		if leader == s.cfg.ID {
-			s.uselessUntil = time.Time{} // this replica is the new leader, and only its followers can judge whether the change has helped
+			s.noReplacementUntil = time.Time{} // this replica is the new leader, and only its followers can judge whether the change has helped
 		}
 		if leader == "" || leader == s.cfg.ID || s.refused.is(term) {
 			continue
 		}
 		if s.isPrompt(leader, term) {
 			if time.Since(s.lastLate) > recoveryTimeouts*s.timeout {
-				s.uselessUntil, s.pause = time.Time{}, 0
+				s.noReplacementUntil, s.pause = time.Time{}, 0
 			}
 			continue
 		}
-		if isBack := s.replaced.Load() == leader && s.avoided.has(leader); isBack || time.Now().After(s.uselessUntil) {
+		if isBack := s.replaced.Load() == leader && s.avoided.has(leader); isBack || time.Now().After(s.noReplacementUntil) {
 			s.examine(r, leader, term)
 		}
 		s.lastLate = time.Now()
@@ -193,7 +193,7 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 	if isAlive { // a completely silent leader may just have restarted, so do not avoid it in future
 		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", kv.NodeOf(leader), "term", term)
 		s.avoided.add(leader)
-		s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
+		s.noReplacementUntil = time.Now().Add(uselessTimeouts * s.timeout)
 	}
 	s.replace(r, probe, term)
 }

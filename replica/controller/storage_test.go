@@ -192,7 +192,7 @@ func splitSnapshotOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 	for i, c := range []store.Command{
 		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}},
 		put("a", "1"),
-		{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Places: store.WholeSlots('a'), Epoch: 2}},
+		{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2}},
 	} {
 		if _, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})); err != nil {
 			t.Fatal(err)

@@ -24,7 +24,7 @@ type LogSize struct {
 // logMark holds how many bytes had been counted before the entry at index.
 type logMark struct{ index, before uint64 }
 
-const mostLogMarks = 1024
+const maxLogMarks = 1024
 
 // add counts newly stored entries, starting at index first. They replace any entries that were
 // counted at that index or later.
@@ -36,14 +36,14 @@ func (s *LogSize) add(first uint64, entries int, bytes uint64) {
 	defer s.mu.Unlock()
 	m := &s.mu
 	if first <= m.last {
-		m.marks = m.marks[:s.place(first)]
+		m.marks = m.marks[:s.markPosition(first)]
 	}
 	if n := len(m.marks); n == 0 || m.total-m.marks[n-1].before >= s.step {
 		m.marks = append(m.marks, logMark{first, m.total})
 	}
 	m.total += bytes
 	m.last = first + uint64(entries) - 1
-	if len(m.marks) > mostLogMarks {
+	if len(m.marks) > maxLogMarks {
 		s.thin()
 	}
 }
@@ -59,16 +59,16 @@ func (s *LogSize) thin() {
 	s.mu.marks = s.mu.marks[:n]
 }
 
-// place returns the position in marks of the first mark whose index is at least index. The caller
-// holds mu.
-func (s *LogSize) place(index uint64) int {
+// markPosition returns the position in marks of the first mark whose index is at least index. The
+// caller holds mu.
+func (s *LogSize) markPosition(index uint64) int {
 	return sort.Search(len(s.mu.marks), func(i int) bool { return s.mu.marks[i].index >= index })
 }
 
 // bytesBefore is how many bytes had been counted before the entry at index, to within a step. The
 // caller holds mu.
 func (s *LogSize) bytesBefore(index uint64) uint64 {
-	switch i := s.place(index + 1); {
+	switch i := s.markPosition(index + 1); {
 	case index > s.mu.last:
 		return s.mu.total
 	case i > 0:
@@ -115,7 +115,7 @@ func (s *LogSize) Newest(bytes, snapshot uint64) uint64 {
 		return 1
 	}
 	entries := m.last - m.marks[from].index + 1
-	if unneeded := min(from, s.place(snapshot+1)-1); unneeded > 0 {
+	if unneeded := min(from, s.markPosition(snapshot+1)-1); unneeded > 0 {
 		m.marks = append(m.marks[:0], m.marks[unneeded:]...)
 	}
 	return entries

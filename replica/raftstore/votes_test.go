@@ -63,8 +63,8 @@ func TestFlippedBitInTermOrVoteIsRefused(t *testing.T) {
 	whole, err := os.ReadFile(file)
 	must(t, err)
 	record := append(bytes.Clone(keyHardState), h.encode()...)
-	places := bytes.Count(whole, record)
-	if places == 0 {
+	markPositions := bytes.Count(whole, record)
+	if markPositions == 0 {
 		t.Fatalf("the record %x is not in the file", record)
 	}
 	for _, at := range []int{0, len(keyHardState) - 1, len(keyHardState) + 7, len(keyHardState) + 15, len(record) - 1} {

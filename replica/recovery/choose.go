@@ -15,22 +15,22 @@ import (
 
 // sources maps each bucket to the shard copy from which its keys are taken. An element is nil if no
 // copy has that bucket.
-type sources [store.PlaceCount]*shardCopy
+type sources [store.BucketCount]*shardCopy
 
 // offer makes c the source of each of its buckets, unless a newer owner of that bucket has already
 // been found (rule 2 in doc.go).
 func (s *sources) offer(c *shardCopy) {
 	view := c.machine.View()
-	for place := range view.Places().All {
-		old := s[place]
+	for bucket := range view.Buckets().All {
+		old := s[bucket]
 		if old == nil || cmp.Or(cmp.Compare(view.Ownership().Since(), old.machine.View().Ownership().Since()), c.end.compare(old.end)) > 0 {
-			s[place] = c
+			s[bucket] = c
 		}
 	}
 }
 
 // of returns the copy from which a key is taken.
-func (s *sources) of(key []byte) *shardCopy { return s[store.PlaceOf(key)] }
+func (s *sources) of(key []byte) *shardCopy { return s[store.BucketOf(key)] }
 
 // copies returns the copies that are the source of at least one bucket, sorted by shard.
 func (s *sources) copies() (used []*shardCopy) {
@@ -43,16 +43,16 @@ func (s *sources) copies() (used []*shardCopy) {
 	return used
 }
 
-// placesOf returns the buckets that are taken from c. If c is nil, it returns the buckets that no
+// bucketsOf returns the buckets that are taken from c. If c is nil, it returns the buckets that no
 // copy has.
-func (s *sources) placesOf(c *shardCopy) store.PlaceSet {
-	var places store.PlaceSetBuilder
-	for place, source := range s {
+func (s *sources) bucketsOf(c *shardCopy) store.BucketSet {
+	var buckets store.BucketSetBuilder
+	for bucket, source := range s {
 		if source == c {
-			places.Add(store.Place(place), store.Place(place))
+			buckets.Add(store.Bucket(bucket), store.Bucket(bucket))
 		}
 	}
-	return places.Set()
+	return buckets.Set()
 }
 
 // chooser reads all replicas, and keeps the best copies.

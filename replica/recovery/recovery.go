@@ -71,8 +71,8 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 }
 
 func (b *Backup) describeCopy(c *shardCopy) {
-	h, view, places := &b.Header, c.machine.View(), b.sources.placesOf(c)
-	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: places.String()})
+	h, view, buckets := &b.Header, c.machine.View(), b.sources.bucketsOf(c)
+	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: buckets.String()})
 	if c.written.After(h.Time) {
 		h.Time = c.written.UTC().Truncate(time.Millisecond)
 	}
@@ -85,7 +85,7 @@ func (b *Backup) describeCopy(c *shardCopy) {
 	})
 	if !c.isCurrent {
 		h.Loss.StaleShards = slices.Compact(append(h.Loss.StaleShards, c.shard))
-		h.Loss.UncertainKeys = append(h.Loss.UncertainKeys, c.uncertainKeys(places)...)
+		h.Loss.UncertainKeys = append(h.Loss.UncertainKeys, c.uncertainKeys(buckets)...)
 	}
 }
 
@@ -126,25 +126,25 @@ func newestTable(nodes []*stoppedNode, copies []*shardCopy) (newest wire.Table) 
 	return newest
 }
 
-// describeMissing names the last known owner of each missing place (rule 6). A later owner has a
-// higher number.
+// describeMissing records in the header, for each missing bucket, its slot and the last shard known
+// to own it (rule 6). Of several known owners, the last has the highest number.
 func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copies []*shardCopy) error {
 	if len(table.Slots) != store.SlotCount {
 		function, err := store.ParseSlotFunction(b.Header.SlotFunction)
 		if err != nil {
 			return err
 		}
-		kv.SetPlaces(&table, function.FirstPlaces(firstShardCount))
+		kv.SetBuckets(&table, function.FirstBuckets(firstShardCount))
 	}
-	for shard, places := range kv.PlacesIn(&table) {
-		for place := range places.All {
+	for shard, buckets := range kv.BucketsIn(&table) {
+		for bucket := range buckets.All {
 			owner := shard
 			for _, c := range copies {
-				owner = max(owner, c.machine.View().Ownership().MovedTo(place))
+				owner = max(owner, c.machine.View().Ownership().MovedTo(bucket))
 			}
-			source := b.sources[place]
+			source := b.sources[bucket]
 			if source == nil || source.shard < owner || (source.isReleased && !source.isCurrent) {
-				b.Header.Loss.AddMissing(int(place.Slot()), owner)
+				b.Header.Loss.AddMissing(int(bucket.Slot()), owner)
 			}
 		}
 	}

@@ -232,7 +232,7 @@ func TestDamagedJournalMattersOnlyAfterACrash(t *testing.T) {
 }
 
 func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
-	handOver := &store.Split{NewShard: 2, Places: store.WholeSlots('c'), Epoch: 2}
+	handOver := &store.Split{NewShard: 2, Buckets: store.WholeSlots('c'), Epoch: 2}
 	before := newLog(1).with(2, put("a", "1"), put("c", "1"))
 	parent := before.with(2, store.Command{Kind: store.CommandSplit, Split: handOver})
 	released := testReplica{node: "n1", shard: 1, snapshot: parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})}
@@ -250,7 +250,7 @@ func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
 // The log of the parent shows the first state of the new shard long after the parent has released
 // that state. The keys of that state are recovered, but the new shard must be reported as missing.
 func TestStateAtAnOldSplitDoesNotHideAMissingShard(t *testing.T) {
-	handOver := &store.Split{NewShard: 2, Places: store.WholeSlots('c'), Epoch: 2}
+	handOver := &store.Split{NewShard: 2, Buckets: store.WholeSlots('c'), Epoch: 2}
 	parent := newLog(1).with(2, put("a", "1"), put("c", "1"), store.Command{Kind: store.CommandSplit, Split: handOver})
 	parent = parent.with(2, store.Command{Kind: store.CommandTick}) // shows that the split is committed
 	released := parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})
@@ -296,8 +296,8 @@ func TestUncertainKeysGetRevisionsThatWereNeverGivenOut(t *testing.T) {
 }
 
 func TestEachPartOfADividedSlotIsTakenFromItsOwner(t *testing.T) {
-	place := store.PlaceOf([]byte("2a"))
-	handOver := &store.Split{NewShard: 2, Places: store.PlaceRange(place, place), Epoch: 2}
+	bucket := store.BucketOf([]byte("2a"))
+	handOver := &store.Split{NewShard: 2, Buckets: store.BucketRange(bucket, bucket), Epoch: 2}
 	before := newLog(1).with(2, put("1a", "1"), put("2a", "1"))
 	parent := before.with(2, store.Command{Kind: store.CommandSplit, Split: handOver}, put("1a", "2"))
 	released := parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})

@@ -176,16 +176,16 @@ func (c *shardCopy) publish() {
 
 // uncertainKeys returns the keys in the given buckets that changed after the commit index (rule 4
 // in doc.go).
-func (c *shardCopy) uncertainKeys(places store.PlaceSet) (keys [][]byte) {
+func (c *shardCopy) uncertainKeys(buckets store.BucketSet) (keys [][]byte) {
 	last := c.machine.View()
 	last.Scan(store.Selection{}, func(key []byte, row store.Row) bool {
-		if before, _ := c.committed.Get(key); before.Revision != row.Revision && places.Has(store.PlaceOf(key)) {
+		if before, _ := c.committed.Get(key); before.Revision != row.Revision && buckets.Has(store.BucketOf(key)) {
 			keys = append(keys, key)
 		}
 		return true
 	})
 	c.committed.Scan(store.Selection{}, func(key []byte, _ store.Row) bool {
-		if _, present := last.Get(key); !present && places.Has(store.PlaceOf(key)) {
+		if _, present := last.Get(key); !present && buckets.Has(store.BucketOf(key)) {
 			keys = append(keys, key)
 		}
 		return true

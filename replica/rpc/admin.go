@@ -145,7 +145,7 @@ func (c adminClient) Loads(ctx context.Context, during time.Duration) (kv.Weight
 	return callJSON[kv.Weights](ctx, c.endpoint, http.MethodPost, pathLoads, during)
 }
 
-func (c adminClient) PrepareSplit(ctx context.Context, leaving store.PlaceSet) error {
+func (c adminClient) PrepareSplit(ctx context.Context, leaving store.BucketSet) error {
 	return c.post(ctx, pathPrepareSplit, leaving)
 }
 

@@ -14,10 +14,10 @@ const pathOperations = "/v1/shard/operations"
 
 type operationsReply struct {
 	Found []kv.OperationRecord
-	Owned store.PlaceSet
+	Owned store.BucketSet
 }
 
-func (c replicaClient) Operations(ctx context.Context, key string) ([]kv.OperationRecord, store.PlaceSet, error) {
+func (c replicaClient) Operations(ctx context.Context, key string) ([]kv.OperationRecord, store.BucketSet, error) {
 	reply, err := callJSON[operationsReply](ctx, c.endpoint, http.MethodGet, pathOperations+"?key="+url.QueryEscape(key), nil)
 	if err != nil {
 		return nil, "", err

@@ -18,7 +18,7 @@ func FuzzDecodeProposal(f *testing.F) {
 	for _, commands := range [][]store.Command{
 		nil,
 		{{Kind: store.CommandFinish, Transaction: &store.Transaction{Keys: [][]byte{nil}}}},
-		{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "p", Places: store.AllPlaces()}}},
+		{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "p", Buckets: store.AllBuckets()}}},
 		{{Kind: store.CommandRevokeToken, Token: &store.Token{}}},
 	} {
 		entry := entryOf(commands...)

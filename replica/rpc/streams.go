@@ -26,8 +26,8 @@ const (
 	// maxPending limits how many writes of a stream may wait for the log. At that limit, the server
 	// stops reading further requests.
 	maxPending = 4096
-	// maxStreamedBytes bounds the value and the conditions, so that a request does not delay the
-	// others.
+	// maxStreamedBytes limits the size of a request in a stream, so that a large request does not
+	// delay the others.
 	maxStreamedBytes = 8 << 10
 	// maxStreamedValueBytes does the same for the value that a get returns.
 	maxStreamedValueBytes = wire.MaxAutoBatchValueBytes

@@ -187,7 +187,7 @@ func (s *shard) Inspect(_ context.Context, part *store.Transaction, since *store
 	found := kv.Inspected{Result: part.Inspect(view), Revision: view.Revision()}
 	if since != nil {
 		found.Changed = slices.ContainsFunc(part.UsedKeys(), func(key []byte) bool {
-			changes, complete := view.ChangesSince(*since, store.Keys{Start: key}, view.Places())
+			changes, complete := view.ChangesSince(*since, store.Keys{Start: key}, view.Buckets())
 			return !complete || len(changes) > 0
 		})
 	}

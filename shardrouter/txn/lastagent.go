@@ -77,14 +77,14 @@ type commitDeadline struct {
 	learned time.Time
 }
 
-// deadlineUse is how long a commit deadline is used after it was learned. An older deadline would
-// still be safe, but it may have passed, which would waste an attempt.
-const deadlineUse = 5 * time.Minute
+// deadlineMaxAge is how long a commit deadline is used after it was learned. An older deadline
+// would still be safe, but it may have passed, which would waste an attempt.
+const deadlineMaxAge = 5 * time.Minute
 
 // get returns 0 if no recent deadline is known.
 func (d *commitDeadlines) get(shard wire.Shard) uint64 {
 	stored, _ := d.byShard.Load(shard)
-	if deadline, is := stored.(commitDeadline); is && time.Since(deadline.learned) < deadlineUse {
+	if deadline, is := stored.(commitDeadline); is && time.Since(deadline.learned) < deadlineMaxAge {
 		return deadline.at
 	}
 	return 0

@@ -127,11 +127,11 @@ func oldLocks(local kv.LocalReplica) (old []*lockedTransaction) {
 // runRepairs ends the transactions of one group, up to maxRepairs at once.
 func runRepairs(ctx context.Context, repairs []repair) {
 	var running sync.WaitGroup
-	places := make(chan struct{}, maxRepairs)
+	semaphore := make(chan struct{}, maxRepairs)
 	for _, run := range repairs {
-		places <- struct{}{}
+		semaphore <- struct{}{}
 		running.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-semaphore }()
 			ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 			defer cancel()
 			run(ctx)

@@ -24,8 +24,8 @@ func CheckSplits(shards []*Replay) error {
 		for _, part := range sortedValues(r.SplitSnapshots) {
 			shard := part.First.Identity.Shard
 			executed[shard] = true
-			if plan := planned[shard]; plan.Parent != r.Shard || plan.Places != part.Places || plan.Epoch != part.First.Epoch {
-				return fmt.Errorf("shard %d, entry %d: slots %s go to shard %d in epoch %d; shard 0 has planned %+v", r.Shard, part.Index, part.Places, shard, part.First.Epoch, plan)
+			if plan := planned[shard]; plan.Parent != r.Shard || plan.Buckets != part.Buckets || plan.Epoch != part.First.Epoch {
+				return fmt.Errorf("shard %d, entry %d: slots %s go to shard %d in epoch %d; shard 0 has planned %+v", r.Shard, part.Index, part.Buckets, shard, part.First.Epoch, plan)
 			}
 		}
 	}

@@ -63,7 +63,7 @@ func TestTransactionsMustFollowOneDecision(t *testing.T) {
 
 func TestSplitsMustFollowTheirPlan(t *testing.T) {
 	step := func(kind store.CommandKind, slot store.Slot) store.Command {
-		return store.Command{Kind: kind, Split: &store.Split{Parent: 1, NewShard: 2, Epoch: 2, Places: store.WholeSlots(slot), State: store.SplitHandedOver}}
+		return store.Command{Kind: kind, Split: &store.Split{Parent: 1, NewShard: 2, Epoch: 2, Buckets: store.WholeSlots(slot), State: store.SplitHandedOver}}
 	}
 	plan, advance, split := step(store.CommandPlanSplit, 'a'), step(store.CommandAdvanceSplit, 'a'), step(store.CommandSplit, 'a')
 	for want, logs := range map[string][][]store.Command{

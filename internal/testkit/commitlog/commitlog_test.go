@@ -109,7 +109,7 @@ func TestDamagedOrUnorderedEntriesAreRefused(t *testing.T) {
 // revisions go on, and the checker can put the writes of both shards in one order.
 func TestLogOfNewShardGoesOn(t *testing.T) {
 	slots := store.WholeSlots('a')
-	parent, err := New(0, nil, log(put("a", "1", store.Command{}), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Places: slots, Epoch: 2}}, put("a", "lost", store.Command{})))
+	parent, err := New(0, nil, log(put("a", "1", store.Command{}), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: slots, Epoch: 2}}, put("a", "lost", store.Command{})))
 	if err != nil || parent.SplitSnapshots[1] == nil {
 		t.Fatalf("parts %v, %v", parent.SplitSnapshots, err)
 	}
@@ -151,7 +151,7 @@ func TestModelAgreesOnLimitsOfOneEntry(t *testing.T) {
 	for i := range 1100 {
 		puts = append(puts, put(fmt.Sprint("t", i), "", store.Command{TTL: 1}), put(fmt.Sprint("d", i), "", store.Command{Deadline: 1}), put(fmt.Sprint("p", i), "", store.Command{}))
 	}
-	deletion := store.Command{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "p", Places: store.AllPlaces()}}
+	deletion := store.Command{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "p", Buckets: store.AllBuckets()}}
 	r, err := New(0, nil, append(log(),
 		Entry{Index: 4, Term: 1, Data: store.AppendEntry(nil, store.Entry{Commands: puts})},
 		Entry{Index: 5, Term: 1, Data: store.AppendEntry(nil, store.Entry{Time: 1, Stopwatch: store.Reading{Term: 1, Elapsed: 1}, Commands: []store.Command{deletion}})},

@@ -45,11 +45,11 @@ func compareCounts(got *store.View, want *model.Shard) error {
 }
 
 func compareOwnership(got *store.View, want *model.Shard) error {
-	if *model.PlacesIn(got.Places()) != *want.Owned {
-		return fmt.Errorf("it owns the slots %v, and the model others", got.Places())
+	if *model.BucketsIn(got.Buckets()) != *want.Owned {
+		return fmt.Errorf("it owns the slots %v, and the model others", got.Buckets())
 	}
 	for _, shard := range slices.Sorted(maps.Keys(want.Handovers)) {
-		if *model.PlacesIn(got.Ownership().HandedTo(shard)) != *want.Handovers[shard] {
+		if *model.BucketsIn(got.Ownership().HandedTo(shard)) != *want.Handovers[shard] {
 			return fmt.Errorf("it has handed the slots %v to shard %d, and the model others", got.Ownership().HandedTo(shard), shard)
 		}
 	}
@@ -116,17 +116,17 @@ func compareTable(view *store.View, want *model.Table) error {
 	if !hasTable || want == nil {
 		return differ("has the slot table", hasTable, want != nil)
 	}
-	owners := make([]uint8, store.PlaceCount)
-	for shard, places := range got.Places {
-		for first, last := range places.Ranges {
+	owners := make([]uint8, store.BucketCount)
+	for shard, buckets := range got.Buckets {
+		for first, last := range buckets.Ranges {
 			copy(owners[first:], bytes.Repeat([]byte{uint8(shard)}, int(last-first)+1))
 		}
 	}
-	if !bytes.Equal(owners, want.Owners) || !store.CoversAllPlaces(got.Places) {
-		return fmt.Errorf("the shards have the slots %v in the table, and others in the model", got.Places)
+	if !bytes.Equal(owners, want.Owners) || !store.CoversAllBuckets(got.Buckets) {
+		return fmt.Errorf("the shards have the slots %v in the table, and others in the model", got.Buckets)
 	}
 	return differ("table", got, store.Table{
-		Epoch: want.Epoch, Version: want.Version, Places: got.Places, Shards: want.Members, ReadReplicas: want.ReadReplicas, Settings: want.Settings,
+		Epoch: want.Epoch, Version: want.Version, Buckets: got.Buckets, Shards: want.Members, ReadReplicas: want.ReadReplicas, Settings: want.Settings,
 		Nodes: sortedValues(want.Nodes), Removed: want.Removed, Tokens: sortedValues(want.Tokens),
 		Splits: slices.DeleteFunc(sortedValues(want.Splits), func(s store.Split) bool { return s.State == store.SplitDone }),
 	})
@@ -140,7 +140,7 @@ func compareParts(got *store.View, want *model.Shard) error {
 		p, shard := got.SplitSnapshots()[i], w.First.Identity.Shard
 		data, requests := w.First.Bytes()
 		err := cmp.Or(
-			differ("part", p, &store.SplitSnapshot{NewShard: shard, Places: w.Places, Index: w.Index, Term: w.Term, Members: p.Members}),
+			differ("part", p, &store.SplitSnapshot{NewShard: shard, Buckets: w.Buckets, Index: w.Index, Term: w.Term, Members: p.Members}),
 			CompareState(store.NewFromSplitSnapshot(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
 		)
 		if err != nil {

@@ -174,7 +174,7 @@ func (r *Replay) continueFromSnapshot() error {
 // SplitThatMoved returns the split by which the shard handed the key to another shard, or nil if
 // there is none.
 func (r *Replay) SplitThatMoved(key string) *SplitSnapshot {
-	return r.SplitSnapshots[r.Final.MovedTo(model.PlaceOf(key))]
+	return r.SplitSnapshots[r.Final.MovedTo(model.BucketOf(key))]
 }
 
 // StateAt returns a copy of the model after the entry at the index. It is fastest for ascending

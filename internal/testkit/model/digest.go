@@ -66,7 +66,7 @@ func (s *Shard) eachRecord(visit func(record)) {
 		visit(record{'d'}.sized(d.ID[:]).fixed(8, 0, 0, d.Since).decision(d))
 	}
 	for shard, p := range s.SplitSnapshots {
-		visit(append(record{'p'}.fixed(8, uint64(shard), p.Index, p.Term, uint64(p.First.Epoch), p.First.Elapsed), p.Places...))
+		visit(append(record{'p'}.fixed(8, uint64(shard), p.Index, p.Term, uint64(p.First.Epoch), p.First.Elapsed), p.Buckets...))
 		p.First.eachRecord(visit)
 	}
 }

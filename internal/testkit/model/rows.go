@@ -139,12 +139,12 @@ func (s *Shard) remove(key string, kind store.ChangeKind) store.Revision {
 // deletePrefix removes the first maxPrefixDeletions matching rows. It removes nothing if a key in
 // that range is locked.
 func (s *Shard) deletePrefix(d *store.PrefixDeletion) store.Result {
-	places := PlacesIn(d.Places)
-	if foreign := places.firstOutside(s.Owned); foreign >= 0 {
+	buckets := BucketsIn(d.Buckets)
+	if foreign := buckets.firstOutside(s.Owned); foreign >= 0 {
 		return s.notOwner(foreign)
 	}
 	matches := func(key string) bool {
-		return strings.HasPrefix(key, d.Prefix) && key > d.Above && places.Has(key)
+		return strings.HasPrefix(key, d.Prefix) && key > d.Above && buckets.Has(key)
 	}
 	r, keys := store.Result{Code: store.OK}, keysWhere(s.Rows, matches)
 	if len(keys) >= maxPrefixDeletions {

@@ -17,10 +17,10 @@ type Shard struct {
 	Epoch          store.Epoch
 	Revision       store.Revision
 	SlotRevisions  [slotCount]store.Revision // revision of the last change in each slot
-	Owned          *Places                   // never modified, only replaced, so clones can share it
+	Owned          *Buckets                  // never modified, only replaced, so clones can share it
 	OwnerSince     store.Epoch
-	Handovers      map[wire.Shard]*Places // the buckets that splits have handed to each new shard
-	Rows           map[string]store.Row   // includes hidden rows; see Get
+	Handovers      map[wire.Shard]*Buckets // the buckets that splits have handed to each new shard
+	Rows           map[string]store.Row    // includes hidden rows; see Get
 	Requests       map[RequestID]*Request
 	Locks          map[string]Lock
 	Decisions      map[DecisionID]Decision
@@ -57,7 +57,7 @@ type Change struct {
 // New returns a shard before its first entry.
 func New() *Shard {
 	return &Shard{
-		Owned: new(Places), Handovers: map[wire.Shard]*Places{},
+		Owned: new(Buckets), Handovers: map[wire.Shard]*Buckets{},
 		Rows: map[string]store.Row{}, Requests: map[RequestID]*Request{}, Locks: map[string]Lock{},
 		Decisions: map[DecisionID]Decision{}, SplitSnapshots: map[wire.Shard]SplitSnapshot{}, expiring: map[string]bool{},
 	}
@@ -134,7 +134,7 @@ func (s *Shard) init(id *store.Identity) store.Code {
 		(id.SlotFunction == store.LastByte || id.SlotFunction == store.Hash)
 	if s.Identity == nil && isValid {
 		s.Identity, s.Epoch = id, 1
-		s.Owned, s.OwnerSince = placesWhere(func(place int) bool { return firstOwner(id, place) == int(id.Shard) }), 1
+		s.Owned, s.OwnerSince = bucketsWhere(func(bucket int) bool { return firstOwner(id, bucket) == int(id.Shard) }), 1
 		if id.Shard == 0 {
 			s.Table = newTable(id)
 		}
@@ -148,7 +148,7 @@ func (s *Shard) init(id *store.Identity) store.Code {
 // ifOwner executes a command if the shard owns its key.
 func (s *Shard) ifOwner(c *store.Command, execute func(*store.Command) store.Result) store.Result {
 	if !s.Owned.Has(string(c.Key)) {
-		return s.notOwner(PlaceOf(string(c.Key)))
+		return s.notOwner(BucketOf(string(c.Key)))
 	}
 	r := execute(c)
 	if r.Code != store.NotOwner { // a NotOwner result already has the slot of the key that the shard does not own
@@ -157,6 +157,6 @@ func (s *Shard) ifOwner(c *store.Command, execute func(*store.Command) store.Res
 	return r
 }
 
-func (s *Shard) notOwner(place int) store.Result {
-	return store.Result{Code: store.NotOwner, Slot: store.Slot(place / bucketCount), Shard: s.MovedTo(place)}
+func (s *Shard) notOwner(bucket int) store.Result {
+	return store.Result{Code: store.NotOwner, Slot: store.Slot(bucket / bucketsPerSlot), Shard: s.MovedTo(bucket)}
 }

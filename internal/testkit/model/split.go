@@ -9,16 +9,16 @@ import (
 
 // SplitSnapshot is what a split hands to a new shard.
 type SplitSnapshot struct {
-	Places      store.PlaceSet
+	Buckets     store.BucketSet
 	Index, Term uint64 // position of the split in the parent's log
 	First       *Shard // the new shard at index 1; clone it before Apply
 	Divides     bool   // the split divides a slot between the parent and the new shard
 }
 
 // MovedTo returns the shard to which this shard has handed a bucket, or 0 if there is none.
-func (s *Shard) MovedTo(place int) wire.Shard {
-	for shard, places := range s.Handovers {
-		if places[place] {
+func (s *Shard) MovedTo(bucket int) wire.Shard {
+	for shard, buckets := range s.Handovers {
+		if buckets[bucket] {
 			return shard
 		}
 	}
@@ -28,7 +28,7 @@ func (s *Shard) MovedTo(place int) wire.Shard {
 // split hands some, but not all, of the shard's buckets to a new shard, in a later epoch. Repeating
 // the same split has no effect.
 func (s *Shard) split(c *store.Split) store.Code {
-	leaving, handed := PlacesIn(c.Places), s.Handovers[c.NewShard]
+	leaving, handed := BucketsIn(c.Buckets), s.Handovers[c.NewShard]
 	isNew := handed == nil && uint32(c.NewShard) >= s.Identity.ShardCount && c.NewShard < maxShards && c.NewShard != s.Identity.Shard
 	switch {
 	case handed != nil && *handed == *leaving:
@@ -37,8 +37,8 @@ func (s *Shard) split(c *store.Split) store.Code {
 		return store.SplitRefused
 	}
 	s.Epoch, s.Handovers[c.NewShard] = max(s.Epoch, c.Epoch), leaving
-	s.Owned = placesWhere(func(place int) bool { return s.Owned[place] && !leaving[place] })
-	made := SplitSnapshot{Places: c.Places, Index: s.Index, Term: s.Term, First: s.handOver(c, leaving)}
+	s.Owned = bucketsWhere(func(bucket int) bool { return s.Owned[bucket] && !leaving[bucket] })
+	made := SplitSnapshot{Buckets: c.Buckets, Index: s.Index, Term: s.Term, First: s.handOver(c, leaving)}
 	for slot := range slotCount {
 		made.Divides = made.Divides || leaving.hasPartOf(store.Slot(slot)) && s.Owned.hasPartOf(store.Slot(slot))
 	}
@@ -49,7 +49,7 @@ func (s *Shard) split(c *store.Split) store.Code {
 // handOver moves everything that belongs to the leaving buckets into a new shard, which continues
 // the parent's clocks and revisions. State that belongs to a whole slot rather than to a key is
 // kept by each shard that owns a part of the slot.
-func (s *Shard) handOver(c *store.Split, leaving *Places) *Shard {
+func (s *Shard) handOver(c *store.Split, leaving *Buckets) *Shard {
 	to, identity := New(), *s.Identity
 	identity.Shard = c.NewShard
 	to.Identity, to.Index, to.Term, to.Epoch = &identity, 1, 1, c.Epoch

@@ -34,12 +34,12 @@ type Table struct {
 
 func newTable(id *store.Identity) *Table {
 	t := &Table{
-		Epoch: 1, Version: 1, shardCount: wire.Shard(id.ShardCount), Owners: make([]uint8, placeCount), Members: map[wire.Shard][]store.Member{},
+		Epoch: 1, Version: 1, shardCount: wire.Shard(id.ShardCount), Owners: make([]uint8, bucketCount), Members: map[wire.Shard][]store.Member{},
 		Splits: map[wire.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
 		Settings: store.Settings{Replicas: 3, AutoSplit: true}, ReadReplicas: map[wire.Shard][]store.Member{},
 	}
-	for place := range t.Owners {
-		t.Owners[place] = uint8(firstOwner(id, place))
+	for bucket := range t.Owners {
+		t.Owners[bucket] = uint8(firstOwner(id, bucket))
 	}
 	return t
 }
@@ -124,8 +124,8 @@ func (t *Table) registerReadReplicas(shard wire.Shard, members []store.Member) s
 // planSplit assigns the next shard number and epoch to a split. The parent must own the buckets,
 // must keep at least one bucket, and must not take part in an unfinished split.
 func (t *Table) planSplit(split store.Split) store.Result {
-	owned := placesWhere(func(place int) bool { return wire.Shard(t.Owners[place]) == split.Parent })
-	isRefused := t.shardCount == maxShards || !PlacesIn(split.Places).mayLeave(owned)
+	owned := bucketsWhere(func(bucket int) bool { return wire.Shard(t.Owners[bucket]) == split.Parent })
+	isRefused := t.shardCount == maxShards || !BucketsIn(split.Buckets).mayLeave(owned)
 	for _, other := range t.Splits {
 		isRefused = isRefused || other.State != store.SplitDone && (other.Parent == split.Parent || other.NewShard == split.Parent)
 	}
@@ -159,9 +159,9 @@ func (t *Table) advanceSplit(shard wire.Shard, state store.SplitState) store.Cod
 	if split.State == store.SplitPlanned && state == store.SplitHandedOver {
 		t.Epoch = max(t.Epoch, split.Epoch)
 		t.Owners = slices.Clone(t.Owners)
-		for place, leaves := range PlacesIn(split.Places) {
+		for bucket, leaves := range BucketsIn(split.Buckets) {
 			if leaves {
-				t.Owners[place] = uint8(shard)
+				t.Owners[bucket] = uint8(shard)
 			}
 		}
 		_, isRegistered := t.Members[shard]

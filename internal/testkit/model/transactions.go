@@ -80,7 +80,7 @@ func (s *Shard) decisionID(c *store.Command) DecisionID {
 func (s *Shard) refusal(c *store.Command) (r store.Result, isRefused bool) {
 	for _, key := range UsedKeys(c.Transaction) {
 		if !s.Owned.Has(string(key)) {
-			return s.notOwner(PlaceOf(string(key))), true
+			return s.notOwner(BucketOf(string(key))), true
 		}
 		if l, locked := s.Locks[string(key)]; locked && (c.Kind != store.CommandPrepare || l.ID != c.Transaction.ID) {
 			return store.Result{Code: store.Locked}, true
@@ -281,7 +281,7 @@ func (s *Shard) storeDecision(c *store.Command, decision store.Decision, keys []
 func (s *Shard) finish(t *store.Transaction) store.Result {
 	for _, key := range t.Keys {
 		if !s.Owned.Has(string(key)) {
-			return s.notOwner(PlaceOf(string(key)))
+			return s.notOwner(BucketOf(string(key)))
 		}
 	}
 	done := &store.TransactionResult{Decision: t.Decision}

@@ -25,9 +25,9 @@ type OpenClosed func(stream uint64, use func(Archive) error) error
 // Entries are moved to the archive and deleted from it in pieces, because storing a vote has to
 // wait for any write to the archive, and because a long write counts as a slow disk.
 const (
-	moveBytes         = 2 << 20
-	leastPieceEntries = 64
-	mostPieces        = 64 // the maximum number of pieces per deletion; each piece costs two syncs
+	moveBytes       = 2 << 20
+	minPieceEntries = 64
+	maxPieces       = 64 // the maximum number of pieces per deletion; each piece costs two syncs
 )
 
 // startCheckpoint starts a checkpoint in the background, unless one is running. The checkpoint
@@ -147,7 +147,7 @@ func (j *Journal) noteDamage(err error) error {
 // calls between after each piece. The caller holds s.archiving; between may release that lock
 // temporarily.
 func (j *Journal) trim(s *stream, a Archive, between func()) error {
-	for piece := uint64(leastPieceEntries); ; between() {
+	for piece := uint64(minPieceEntries); ; between() {
 		if err := a.Settle(); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (j *Journal) trim(s *stream, a Archive, between func()) error {
 			if have.first < keep.first {
 				have.last = min(have.last, keep.first-1)
 			}
-			piece = max(piece, (have.last-have.first)/mostPieces+1)
+			piece = max(piece, (have.last-have.first)/maxPieces+1)
 			err = a.DeleteRange(have.first, min(have.first+piece-1, have.last))
 		}
 		if err != nil {

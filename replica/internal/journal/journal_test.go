@@ -179,7 +179,7 @@ func TestDeletedEntriesNeverReachTheArchive(t *testing.T) {
 
 func TestOldEntriesAreDeletedInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for deleted, want := range map[uint64]int{64: 1, 900: 15, 9000: mostPieces} {
+		for deleted, want := range map[uint64]int{64: 1, 900: 15, 9000: maxPieces} {
 			n := newTestNode(t)
 			must(t, n.logs[0].StoreLogs(newEntries(1, 1, 10_000, 0)))
 			must(t, n.logs[0].DeleteRange(1, deleted))

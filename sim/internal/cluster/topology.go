@@ -62,8 +62,8 @@ func (t *Topology) ShardOf(o *lin.Operation) int {
 		return int(o.Receipt.Shard)
 	}
 	function, _ := store.ParseSlotFunction(cmp.Or(t.schedule.Flag("slot-function"), "last-byte"))
-	place := store.PlaceOf([]byte(o.Key))
-	return slices.IndexFunc(function.FirstPlaces(uint32(t.schedule.Shards)), func(owned store.PlaceSet) bool { return owned.Has(place) })
+	place := store.BucketOf([]byte(o.Key))
+	return slices.IndexFunc(function.FirstBuckets(uint32(t.schedule.Shards)), func(owned store.BucketSet) bool { return owned.Has(place) })
 }
 
 // Founders returns the nodes that create the cluster, which are all nodes except the spares.

@@ -109,7 +109,7 @@ func TestStopwatchThatRunsTooFastIsReported(t *testing.T) {
 func TestRepliesAboutForeignSlotsAreReported(t *testing.T) {
 	split := store.AppendEntry(nil, store.Entry{Commands: []store.Command{
 		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", ShardCount: 2, SlotFunction: store.LastByte}},
-		{Kind: store.CommandSplit, Split: &store.Split{NewShard: 2, Epoch: 2, Places: store.WholeSlots(2)}},
+		{Kind: store.CommandSplit, Split: &store.Split{NewShard: 2, Epoch: 2, Buckets: store.WholeSlots(2)}},
 	}})
 	parent, err1 := commitlog.New(0, nil, []commitlog.Entry{{Index: 10, Term: 1, Data: split}})
 	other, err2 := commitlog.New(1, nil, nil)

@@ -88,18 +88,18 @@ func (r *recovered) check(d *disaster, logs CommittedLogs, reach func(probe stri
 // checkSlots checks that the backup has all committed entries of each bucket, unless it reports the
 // bucket's slot as missing or its shard as stale.
 func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
-	var taken []*model.Places
+	var taken []*model.Buckets
 	for _, s := range r.Shards {
-		taken = append(taken, takenPlaces(s))
+		taken = append(taken, takenBuckets(s))
 	}
 	for _, owner := range slices.Sorted(maps.Keys(d.committed)) {
 		index := d.committed[owner]
 		state, term := logs.stateAt(owner, index)
-		for place, isOwned := range state.Owned {
+		for bucket, isOwned := range state.Owned {
 			if !isOwned {
 				continue
 			}
-			slot, at := place/store.BucketCount, slices.IndexFunc(taken, func(p *model.Places) bool { return p[place] })
+			slot, at := bucket/store.BucketsPerSlot, slices.IndexFunc(taken, func(p *model.Buckets) bool { return p[bucket] })
 			if at < 0 {
 				if d.isAll || len(r.Shards) > 0 && !slices.Contains(r.Loss.MissingSlots, slot) {
 					return fmt.Errorf("slot %d of shard %d is missing", slot, owner)
@@ -116,9 +116,9 @@ func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
 	return nil
 }
 
-func takenPlaces(s archive.Shard) *model.Places {
-	places, _ := store.ParsePlaceSet(s.Slots) // after a parse error the set is empty, and checkSlots reports that
-	return model.PlacesIn(places)
+func takenBuckets(s archive.Shard) *model.Buckets {
+	buckets, _ := store.ParseBucketSet(s.Slots) // after a parse error the set is empty, and checkSlots reports that
+	return model.BucketsIn(buckets)
 }
 
 // finishOpenTransactions applies the recorded decisions of transactions to the keys that are still
@@ -157,10 +157,10 @@ func finishOpenTransactions(states []*model.Shard, uncertain map[string]bool, re
 
 // checkRows checks that all keys of a shard, except uncertain ones, have the values of the model.
 func (r *recovered) checkRows(s archive.Shard, want *model.Shard, uncertain map[string]bool) error {
-	places, keys := takenPlaces(s), slices.Sorted(maps.Keys(r.rows))
+	buckets, keys := takenBuckets(s), slices.Sorted(maps.Keys(r.rows))
 	keys = append(keys, slices.Sorted(maps.Keys(want.Rows))...)
 	for _, key := range keys {
-		if uncertain[key] || !places.Has(key) {
+		if uncertain[key] || !buckets.Has(key) {
 			continue
 		}
 		row, present := want.Get(key)

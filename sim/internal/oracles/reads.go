@@ -21,7 +21,7 @@ type processShard struct {
 // checkAppliedIndex checks invariant I3: the applied index that a process reports to readers never
 // goes down. starts has the times at which each node was started.
 func checkAppliedIndex(operations []lin.Operation, starts map[string][]int64) (broken []workload.Violation) {
-	places := map[processShard][]*lin.Operation{}
+	readsAt := map[processShard][]*lin.Operation{}
 	for i := range operations {
 		o := &operations[i]
 		if o.Kind != lin.Get || o.Outcome != lin.Applied || o.Receipt == nil || o.Receipt.Index == 0 {
@@ -32,9 +32,9 @@ func checkAppliedIndex(operations []lin.Operation, starts map[string][]int64) (b
 			continue // the node was restarted meanwhile: it is not known which process answered
 		}
 		p := processShard{o.Node, startCount, wire.Shard(o.Receipt.Shard)}
-		places[p] = append(places[p], o)
+		readsAt[p] = append(readsAt[p], o)
 	}
-	for _, list := range places {
+	for _, list := range readsAt {
 		broken = append(broken, firstDecrease(list)...)
 	}
 	slices.SortFunc(broken, func(a, b workload.Violation) int { return cmp.Compare(a.Detail, b.Detail) })

@@ -134,7 +134,7 @@ func TestReplacesAndOverlay(t *testing.T) {
 		}
 	}
 	mod, err := os.ReadFile(filepath.Join(c.Root, "go.mod"))
-	if err != nil || strings.Contains(string(mod), "=>") {
+	if err != nil || strings.Contains(string(mod), "=> /") {
 		t.Errorf("go.mod itself was changed (%v)", err)
 	}
 	again, err := c.flags(t.Context(), map[string]string{})

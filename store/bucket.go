@@ -5,9 +5,9 @@ import "fmt"
 // The key space is divided into slots, and each slot into buckets. Every key is in one bucket, and
 // every bucket belongs to one shard. These numbers never change.
 const (
-	SlotCount   = 256
-	BucketCount = 256 // in each slot
-	PlaceCount  = SlotCount * BucketCount
+	SlotCount      = 256
+	BucketsPerSlot = 256 // in each slot
+	BucketCount    = SlotCount * BucketsPerSlot
 )
 
 // MaxShards is how many shards a cluster can have.
@@ -24,22 +24,22 @@ func SlotOf(key []byte) Slot {
 	return Slot(key[len(key)-1])
 }
 
-// Place identifies a bucket, the unit of key ownership. Its value is slot*256 plus the number of
+// Bucket identifies a bucket, the unit of key ownership. Its value is slot*256 plus the number of
 // the bucket within its slot.
-type Place uint16
+type Bucket uint16
 
-// PlaceOf returns the bucket of a key. The slot is the key's last byte, and the number within the
+// BucketOf returns the bucket of a key. The slot is the key's last byte, and the number within the
 // slot is the lowest byte of the key's CRC-32C, which HAProxy can compute, too.
-func PlaceOf(key []byte) Place { return SlotOf(key).Place(uint8(checksum(key))) }
+func BucketOf(key []byte) Bucket { return SlotOf(key).Bucket(uint8(checksum(key))) }
 
-// Place returns the bucket with the given number within the slot.
-func (s Slot) Place(bucket uint8) Place { return Place(s)*BucketCount + Place(bucket) }
+// Bucket returns the bucket with the given number within the slot.
+func (s Slot) Bucket(number uint8) Bucket { return Bucket(s)*BucketsPerSlot + Bucket(number) }
 
 // Slot returns the slot that contains the bucket.
-func (p Place) Slot() Slot { return Slot(p / BucketCount) }
+func (p Bucket) Slot() Slot { return Slot(p / BucketsPerSlot) }
 
-// Bucket returns the number of the bucket within its slot.
-func (p Place) Bucket() uint8 { return uint8(p % BucketCount) }
+// NumberInSlot returns the number of the bucket within its slot.
+func (p Bucket) NumberInSlot() uint8 { return uint8(p % BucketsPerSlot) }
 
 // Epoch is the version of the assignment of buckets to shards. It starts at 1, and is 0 before a
 // shard is initialised. Each split gets a new epoch.
@@ -84,25 +84,25 @@ func (f SlotFunction) String() string {
 	return fmt.Sprintf("slot-function-%d", uint8(f))
 }
 
-// FirstPlaces returns the initial buckets of each shard of a new cluster with 1 to MaxShards
+// FirstBuckets returns the initial buckets of each shard of a new cluster with 1 to MaxShards
 // shards.
-func (f SlotFunction) FirstPlaces(shardCount uint32) []PlaceSet {
-	all := make([]PlaceSet, shardCount)
+func (f SlotFunction) FirstBuckets(shardCount uint32) []BucketSet {
+	all := make([]BucketSet, shardCount)
 	for shard := range all {
-		all[shard] = f.firstPlacesOf(shard, len(all))
+		all[shard] = f.firstBucketsOf(shard, len(all))
 	}
 	return all
 }
 
-func (f SlotFunction) firstPlacesOf(shard, count int) PlaceSet {
-	firstBucket := func(shard int) int { return (shard*BucketCount + count - 1) / count }
-	var set PlaceSetBuilder
+func (f SlotFunction) firstBucketsOf(shard, count int) BucketSet {
+	firstBucket := func(shard int) int { return (shard*BucketsPerSlot + count - 1) / count }
+	var set BucketSetBuilder
 	for s := range SlotCount {
 		switch slot := Slot(s); {
 		case f == Hash:
-			set.Add(slot.Place(uint8(firstBucket(shard))), slot.Place(uint8(firstBucket(shard+1)-1)))
+			set.Add(slot.Bucket(uint8(firstBucket(shard))), slot.Bucket(uint8(firstBucket(shard+1)-1)))
 		case s%count == shard:
-			set.Add(slot.Place(0), slot.Place(BucketCount-1))
+			set.Add(slot.Bucket(0), slot.Bucket(BucketsPerSlot-1))
 		}
 	}
 	return set.Set()

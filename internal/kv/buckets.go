@@ -8,45 +8,45 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// PlacesIn returns the buckets that each shard owns according to table. Shards without buckets are
+// BucketsIn returns the buckets that each shard owns according to table. Shards without buckets are
 // omitted.
-func PlacesIn(table *wire.Table) map[wire.Shard]store.PlaceSet {
-	builders := map[wire.Shard]*store.PlaceSetBuilder{}
+func BucketsIn(table *wire.Table) map[wire.Shard]store.BucketSet {
+	builders := map[wire.Shard]*store.BucketSetBuilder{}
 	for s, owner := range table.Slots {
 		slot, parts := store.Slot(s), []wire.Part{{Shard: owner}}
 		if d := table.DivisionOf(uint8(s)); d != nil {
 			parts = d.Parts
 		}
 		for i, part := range parts {
-			last := uint8(store.BucketCount - 1)
+			last := uint8(store.BucketsPerSlot - 1)
 			if i+1 < len(parts) {
 				last = parts[i+1].FirstBucket - 1
 			}
 			if builders[part.Shard] == nil {
-				builders[part.Shard] = new(store.PlaceSetBuilder)
+				builders[part.Shard] = new(store.BucketSetBuilder)
 			}
-			builders[part.Shard].Add(slot.Place(part.FirstBucket), slot.Place(last))
+			builders[part.Shard].Add(slot.Bucket(part.FirstBucket), slot.Bucket(last))
 		}
 	}
-	places := make(map[wire.Shard]store.PlaceSet, len(builders))
+	buckets := make(map[wire.Shard]store.BucketSet, len(builders))
 	for shard, builder := range builders {
-		places[shard] = builder.Set()
+		buckets[shard] = builder.Set()
 	}
-	return places
+	return buckets
 }
 
-// SetPlaces is the inverse of PlacesIn: it stores the ownership of buckets in table. The sets are
+// SetBuckets is the inverse of BucketsIn: it stores the ownership of buckets in table. The sets are
 // indexed by shard, and must contain every bucket exactly once.
-func SetPlaces(table *wire.Table, places []store.PlaceSet) {
+func SetBuckets(table *wire.Table, buckets []store.BucketSet) {
 	table.Slots, table.Divisions = make([]wire.Shard, store.SlotCount), nil
 	var parts [store.SlotCount][]wire.Part
-	for shard, owned := range places {
+	for shard, owned := range buckets {
 		for first, last := range owned.Ranges {
-			if first.Bucket() == 0 {
+			if first.NumberInSlot() == 0 {
 				table.Slots[first.Slot()] = wire.Shard(shard)
 			}
-			if last-first < store.BucketCount-1 {
-				parts[first.Slot()] = append(parts[first.Slot()], wire.Part{FirstBucket: first.Bucket(), Shard: wire.Shard(shard)})
+			if last-first < store.BucketsPerSlot-1 {
+				parts[first.Slot()] = append(parts[first.Slot()], wire.Part{FirstBucket: first.NumberInSlot(), Shard: wire.Shard(shard)})
 			}
 		}
 	}
@@ -61,7 +61,9 @@ func SetPlaces(table *wire.Table, places []store.PlaceSet) {
 }
 
 // SlotsIn returns the size of a set of buckets, measured in slots.
-func SlotsIn(places store.PlaceSet) wire.Slots { return wire.Slots(places.Len()) / store.BucketCount }
+func SlotsIn(buckets store.BucketSet) wire.Slots {
+	return wire.Slots(buckets.Len()) / store.BucketsPerSlot
+}
 
 // Weights holds the amount of data or load in each bucket, by slot. Each slot in the map has 256
 // numbers, one per bucket.
@@ -71,18 +73,18 @@ type Weights map[store.Slot][]uint64
 func (w Weights) Add(other Weights) {
 	for slot, buckets := range other {
 		if w[slot] == nil {
-			w[slot] = make([]uint64, store.BucketCount)
+			w[slot] = make([]uint64, store.BucketsPerSlot)
 		}
-		for b := range min(len(buckets), store.BucketCount) {
+		for b := range min(len(buckets), store.BucketsPerSlot) {
 			w[slot][b] += buckets[b]
 		}
 	}
 }
 
 // Of returns the weight of a bucket.
-func (w Weights) Of(p store.Place) uint64 {
-	if buckets := w[p.Slot()]; int(p.Bucket()) < len(buckets) {
-		return buckets[p.Bucket()]
+func (w Weights) Of(p store.Bucket) uint64 {
+	if buckets := w[p.Slot()]; int(p.NumberInSlot()) < len(buckets) {
+		return buckets[p.NumberInSlot()]
 	}
 	return 0
 }

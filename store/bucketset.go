@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// PlaceSet is an immutable set of buckets; "" is the empty set. It is a list of ranges in ascending
-// order that neither overlap nor touch. Each range is stored as its first and last bucket, in two
-// big-endian bytes each. So equal sets are equal strings. Entries and snapshots use the same bytes
-// as the encoding.
-type PlaceSet string
+// BucketSet is an immutable set of buckets; "" is the empty set. It is a list of ranges in
+// ascending order that neither overlap nor touch. Each range is stored as its first and last
+// bucket, in two big-endian bytes each. So equal sets are equal strings. Entries and snapshots use
+// the same bytes as the encoding.
+type BucketSet string
 
 const rangeBytes = 4
 
-// PlaceSetBuilder makes a set of ranges that are added in ascending order.
-type PlaceSetBuilder struct{ b []byte }
+// BucketSetBuilder makes a set of ranges that are added in ascending order.
+type BucketSetBuilder struct{ b []byte }
 
 // Add adds the buckets from first to last, inclusive. They must be above all buckets added before.
-func (b *PlaceSetBuilder) Add(first, last Place) {
-	if end := len(b.b) - 2; end > 0 && Place(binary.BigEndian.Uint16(b.b[end:]))+1 == first {
+func (b *BucketSetBuilder) Add(first, last Bucket) {
+	if end := len(b.b) - 2; end > 0 && Bucket(binary.BigEndian.Uint16(b.b[end:]))+1 == first {
 		binary.BigEndian.PutUint16(b.b[end:], uint16(last))
 		return
 	}
@@ -26,35 +26,35 @@ func (b *PlaceSetBuilder) Add(first, last Place) {
 }
 
 // Set returns the set of all buckets that were added.
-func (b *PlaceSetBuilder) Set() PlaceSet { return PlaceSet(b.b) }
+func (b *BucketSetBuilder) Set() BucketSet { return BucketSet(b.b) }
 
-// PlaceRange returns the buckets from first to last, inclusive. last must not be less than first.
-func PlaceRange(first, last Place) PlaceSet {
-	var set PlaceSetBuilder
+// BucketRange returns the buckets from first to last, inclusive. last must not be less than first.
+func BucketRange(first, last Bucket) BucketSet {
+	var set BucketSetBuilder
 	set.Add(first, last)
 	return set.Set()
 }
 
-// AllPlaces returns the set of all buckets.
-func AllPlaces() PlaceSet { return PlaceRange(0, PlaceCount-1) }
+// AllBuckets returns the set of all buckets.
+func AllBuckets() BucketSet { return BucketRange(0, BucketCount-1) }
 
 // WholeSlots returns all buckets of the given slots.
-func WholeSlots(slots ...Slot) PlaceSet {
-	var set PlaceSetBuilder
+func WholeSlots(slots ...Slot) BucketSet {
+	var set BucketSetBuilder
 	for _, s := range slices.Compact(slices.Sorted(slices.Values(slots))) {
-		set.Add(s.Place(0), s.Place(BucketCount-1))
+		set.Add(s.Bucket(0), s.Bucket(BucketsPerSlot-1))
 	}
 	return set.Set()
 }
 
 // bound returns the i-th boundary of the set. For an even i that is the first bucket of range i/2,
 // and for an odd i it is one past the last bucket of that range.
-func (set PlaceSet) bound(i int) int { return int(set[2*i])<<8 + int(set[2*i+1]) + i%2 }
+func (set BucketSet) bound(i int) int { return int(set[2*i])<<8 + int(set[2*i+1]) + i%2 }
 
-func (set PlaceSet) bounds() int { return len(set) / 2 }
+func (set BucketSet) bounds() int { return len(set) / 2 }
 
 // isValid reports whether bytes read from an entry or a snapshot are a well-formed set.
-func (set PlaceSet) isValid() bool {
+func (set BucketSet) isValid() bool {
 	for i := 1; i < set.bounds(); i++ {
 		if set.bound(i-1) >= set.bound(i) {
 			return false
@@ -64,7 +64,7 @@ func (set PlaceSet) isValid() bool {
 }
 
 // Has reports whether bucket p is in the set.
-func (set PlaceSet) Has(p Place) bool {
+func (set BucketSet) Has(p Bucket) bool {
 	low, high := 0, set.bounds()
 	for low < high { // count the boundaries at or below p; an odd count means that p is inside a range
 		if middle := (low + high) / 2; set.bound(middle) <= int(p) {
@@ -77,7 +77,7 @@ func (set PlaceSet) Has(p Place) bool {
 }
 
 // Len returns the number of buckets in the set.
-func (set PlaceSet) Len() (n int) {
+func (set BucketSet) Len() (n int) {
 	for i := 0; i < set.bounds(); i += 2 {
 		n += set.bound(i+1) - set.bound(i)
 	}
@@ -85,15 +85,15 @@ func (set PlaceSet) Len() (n int) {
 }
 
 // First returns the lowest bucket. The set must not be empty.
-func (set PlaceSet) First() Place { return Place(set.bound(0)) }
+func (set BucketSet) First() Bucket { return Bucket(set.bound(0)) }
 
 // Ranges iterates over the first and last bucket of each range, in ascending order. Ranges are cut
 // at slot boundaries.
-func (set PlaceSet) Ranges(yield func(first, last Place) bool) {
+func (set BucketSet) Ranges(yield func(first, last Bucket) bool) {
 	for i := 0; i < set.bounds(); i += 2 {
 		for first, end := set.bound(i), set.bound(i+1); first < end; {
-			next := min(end, (first/BucketCount+1)*BucketCount)
-			if !yield(Place(first), Place(next-1)) {
+			next := min(end, (first/BucketsPerSlot+1)*BucketsPerSlot)
+			if !yield(Bucket(first), Bucket(next-1)) {
 				return
 			}
 			first = next
@@ -102,10 +102,10 @@ func (set PlaceSet) Ranges(yield func(first, last Place) bool) {
 }
 
 // All iterates over the buckets in ascending order.
-func (set PlaceSet) All(yield func(Place) bool) {
+func (set BucketSet) All(yield func(Bucket) bool) {
 	for first, last := range set.Ranges {
 		for p := int(first); p <= int(last); p++ {
-			if !yield(Place(p)) {
+			if !yield(Bucket(p)) {
 				return
 			}
 		}
@@ -113,7 +113,7 @@ func (set PlaceSet) All(yield func(Place) bool) {
 }
 
 // Slots iterates over the slots that have a bucket in the set, in ascending order.
-func (set PlaceSet) Slots(yield func(Slot) bool) {
+func (set BucketSet) Slots(yield func(Slot) bool) {
 	previous := -1
 	for first := range set.Ranges {
 		if s := first.Slot(); int(s) != previous {
@@ -125,34 +125,34 @@ func (set PlaceSet) Slots(yield func(Slot) bool) {
 }
 
 // Union returns the buckets that are in either set.
-func (set PlaceSet) Union(other PlaceSet) PlaceSet {
+func (set BucketSet) Union(other BucketSet) BucketSet {
 	return set.combine(other, func(a, b bool) bool { return a || b })
 }
 
 // Intersection returns the buckets that are in both sets.
-func (set PlaceSet) Intersection(other PlaceSet) PlaceSet {
+func (set BucketSet) Intersection(other BucketSet) BucketSet {
 	return set.combine(other, func(a, b bool) bool { return a && b })
 }
 
 // Without returns the buckets of set that are not in other.
-func (set PlaceSet) Without(other PlaceSet) PlaceSet {
+func (set BucketSet) Without(other BucketSet) BucketSet {
 	return set.combine(other, func(a, b bool) bool { return a && !b })
 }
 
 // InSlot returns the buckets of the set that are in slot s.
-func (set PlaceSet) InSlot(s Slot) PlaceSet {
-	return set.Intersection(PlaceRange(s.Place(0), s.Place(BucketCount-1)))
+func (set BucketSet) InSlot(s Slot) BucketSet {
+	return set.Intersection(BucketRange(s.Bucket(0), s.Bucket(BucketsPerSlot-1)))
 }
 
 // combine returns the buckets for which keeps returns true. It calls keeps once for each interval
 // between consecutive boundaries of the two sets.
-func (set PlaceSet) combine(other PlaceSet, keeps func(inSet, inOther bool) bool) PlaceSet {
-	var result PlaceSetBuilder
-	for at, i, j := 0, 0, 0; at < PlaceCount; {
+func (set BucketSet) combine(other BucketSet, keeps func(inSet, inOther bool) bool) BucketSet {
+	var result BucketSetBuilder
+	for at, i, j := 0, 0, 0; at < BucketCount; {
 		i, j = set.skipTo(at, i), other.skipTo(at, j)
 		end := min(set.boundOrEnd(i), other.boundOrEnd(j))
 		if keeps(i%2 == 1, j%2 == 1) {
-			result.Add(Place(at), Place(end-1))
+			result.Add(Bucket(at), Bucket(end-1))
 		}
 		at = end
 	}
@@ -161,26 +161,26 @@ func (set PlaceSet) combine(other PlaceSet, keeps func(inSet, inOther bool) bool
 
 // skipTo returns the index of the first boundary, starting at index i, that is above the given
 // bucket.
-func (set PlaceSet) skipTo(place, i int) int {
-	for set.boundOrEnd(i) <= place {
+func (set BucketSet) skipTo(bucket, i int) int {
+	for set.boundOrEnd(i) <= bucket {
 		i++
 	}
 	return i
 }
 
-func (set PlaceSet) boundOrEnd(i int) int {
+func (set BucketSet) boundOrEnd(i int) int {
 	if i == set.bounds() {
-		return PlaceCount
+		return BucketCount
 	}
 	return set.bound(i)
 }
 
-// CoversAllPlaces reports whether every bucket is in exactly one of the sets. For sets taken from
+// CoversAllBuckets reports whether every bucket is in exactly one of the sets. For sets taken from
 // views of all shards, false means that some views were taken before a split and others after it.
-func CoversAllPlaces(sets []PlaceSet) bool {
-	all, count := PlaceSet(""), 0
+func CoversAllBuckets(sets []BucketSet) bool {
+	all, count := BucketSet(""), 0
 	for _, set := range sets {
 		all, count = all.Union(set), count+set.Len()
 	}
-	return count == PlaceCount && all.Len() == PlaceCount
+	return count == BucketCount && all.Len() == BucketCount
 }
