@@ -14,10 +14,15 @@ type disturbance func(context.Context, *runner, timing) (report.Round, error)
 
 func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Round, err error) {
 	err = withClients(ctx, r.cluster, 256, func(writers []load.Client) error {
-		writes, err := load.Run(ctx, load.Plan{Clients: writers, Operation: load.Put, Data: r.data, Window: func() (err error) {
-			round, err = r.measureFor(ctx, t)
-			return err
-		}})
+		writes, err := load.Run(ctx, load.Plan{
+			Clients:   writers,
+			Operation: load.Put,
+			Data:      r.data,
+			Window: func() (err error) {
+				round, err = r.measureFor(ctx, t)
+				return err
+			},
+		})
 		if err != nil {
 			return err
 		}

@@ -61,5 +61,9 @@ func measureIdleNodes(ctx context.Context, t trial) (values, error) {
 		return nil, errors.Join(errors.New("leaders have changed, so the cluster was not idle"), err)
 	}
 	slices.Sort(others)
-	return values{report.IdleNode: others[len(others)/2], report.BusiestIdleNode: slices.Max(others), report.IdleManager: manager}, nil
+	return values{
+		report.IdleNode:        others[len(others)/2],
+		report.BusiestIdleNode: slices.Max(others),
+		report.IdleManager:     manager,
+	}, nil
 }

@@ -30,19 +30,26 @@ type trial struct {
 
 // oneByOne returns a measure function for a scenario. The function measures each side once, on a
 // new cluster, one side after another.
-func oneByOne(measure func(context.Context, trial) (values, error)) func(context.Context, *options, scenario) ([]report.Series, error) {
+func oneByOne(measure func(context.Context, trial) (values, error)) func(
+	context.Context, *options, scenario,
+) ([]report.Series, error) {
 	return func(ctx context.Context, o *options, s scenario) (series []report.Series, err error) {
 		for _, d := range s.sides {
 			c, err := o.start(ctx, s, d)
 			if err != nil {
 				return nil, err
 			}
-			measured, err := measure(ctx, trial{d, c, load.NewData(d.keys, d.valueBytes), func(during func() error) error {
-				if o.profiles(d) {
-					return o.saveProfiles(ctx, s, d, c, during)
-				}
-				return during()
-			}})
+			measured, err := measure(ctx, trial{
+				d,
+				c,
+				load.NewData(d.keys, d.valueBytes),
+				func(during func() error) error {
+					if o.profiles(d) {
+						return o.saveProfiles(ctx, s, d, c, during)
+					}
+					return during()
+				},
+			})
 			c.Close()
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", d.name(), err)

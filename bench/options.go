@@ -55,9 +55,11 @@ func parseOptions(args []string) (*options, error) {
 	_ = f.Parse(args) // exits after an error
 	if o.quick {
 		o.only = cmp.Or(o.only, "^(put-|get-|client-|batch|memory)")
-		o.duration, o.rounds, o.keys = cmp.Or(o.duration, 500*time.Millisecond), cmp.Or(o.rounds, 5), cmp.Or(o.keys, 10_000)
+		o.duration, o.rounds, o.keys = cmp.Or(o.duration, 500*time.Millisecond), cmp.Or(o.rounds, 5),
+			cmp.Or(o.keys, 10_000)
 	}
-	o.duration, o.rounds, o.keys = cmp.Or(o.duration, 700*time.Millisecond), cmp.Or(o.rounds, 9), cmp.Or(o.keys, 100_000)
+	o.duration, o.rounds, o.keys = cmp.Or(o.duration, 700*time.Millisecond), cmp.Or(o.rounds, 9),
+		cmp.Or(o.keys, 100_000)
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("%q is no flag: choose scenarios with --only", f.Arg(0))
 	}
@@ -96,19 +98,23 @@ func (o *options) selectScenarios() (selected []scenario, err error) {
 			return !slices.Contains(strings.Split(o.systems, ","), d.system) || !sides.MatchString(d.name()) ||
 				(d.system == "baseline" && o.baseline == "")
 		})
-		if len(s.sides) > 0 && only.MatchString(s.name) && (o.only != "" || !strings.HasPrefix(s.name, "keys-") && s.name != largeCluster) {
+		if len(s.sides) > 0 && only.MatchString(s.name) &&
+			(o.only != "" || (!strings.HasPrefix(s.name, "keys-") && s.name != largeCluster)) {
 			selected = append(selected, s)
 		}
 	}
 	if len(selected) == 0 {
-		return nil, fmt.Errorf("--only, --sides and --systems leave none of the scenarios %s", strings.Join(names, ", "))
+		return nil, fmt.Errorf("--only, --sides and --systems leave none of the scenarios %s",
+			strings.Join(names, ", "))
 	}
 	return selected, nil
 }
 
 func (o *options) describe() string {
-	text := fmt.Sprintf("%s, %d cores for servers and generator, %s. Medians of %d rounds of %s, with %d keys and values of %d bytes.",
-		time.Now().Format("2 January 2006"), runtime.NumCPU(), runtime.Version(), o.rounds, o.duration, o.keys, valueBytes)
+	text := fmt.Sprintf(
+		"%s, %d cores for servers and generator, %s. Medians of %d rounds of %s, with %d keys and values of %d bytes.",
+		time.Now().Format("2 January 2006"), runtime.NumCPU(), runtime.Version(), o.rounds, o.duration,
+		o.keys, valueBytes)
 	if o.kvorumFlags != "" {
 		text += " kvorum ran with `" + o.kvorumFlags + "`."
 	}

@@ -40,7 +40,8 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 		// Build kvorum in the root module. In the bench module, etcd could change the versions of
 		// libraries that both use.
 		if o.profile {
-			o.kvorum, err = build(ctx, ".", "kvorum-profiled", "-overlay", "bench/testdata/overlay.json", "./cmd/kvorum")
+			o.kvorum, err = build(ctx, ".", "kvorum-profiled", "-overlay", "bench/testdata/overlay.json",
+				"./cmd/kvorum")
 		} else {
 			o.kvorum, err = build(ctx, ".", "kvorum", "./cmd/kvorum")
 		}

@@ -27,7 +27,12 @@ func inShortRounds(ctx context.Context, o *options, s scenario) ([]report.Series
 
 // inLongRounds is for requests and disturbances that can take seconds.
 func inLongRounds(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
-	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 3 * o.duration, window: 4 * o.duration, reconnect: true})
+	return o.inTurn(ctx, s, timing{
+		rounds:    (o.rounds + 2) / 3,
+		warmUp:    3 * o.duration,
+		window:    4 * o.duration,
+		reconnect: true,
+	})
 }
 
 // inRoundsOfSlowNodes is for requests that take a tenth of a second.
@@ -38,7 +43,12 @@ func inRoundsOfSlowNodes(ctx context.Context, o *options, s scenario) ([]report.
 // inRoundsWithRetries uses a long warm-up, so that every client that was refused at first has
 // retried before the measurement begins. kvorum may ask a client to wait for 8 s.
 func inRoundsWithRetries(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
-	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 12 * o.duration, window: 8 * o.duration, reconnect: true})
+	return o.inTurn(ctx, s, timing{
+		rounds:    (o.rounds + 2) / 3,
+		warmUp:    12 * o.duration,
+		window:    8 * o.duration,
+		reconnect: true,
+	})
 }
 
 // forOneMinute measures a single long round, which includes the work that a system can postpone
@@ -76,7 +86,10 @@ func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Se
 		if o.profiles(r.side) {
 			// Profile an extra round that is not reported, because the profiler slows the servers
 			// down.
-			if err := o.saveProfiles(ctx, s, r.side, r.cluster, func() error { _, err := r.round(ctx, t); return err }); err != nil {
+			if err := o.saveProfiles(ctx, s, r.side, r.cluster, func() error {
+				_, err := r.round(ctx, t)
+				return err
+			}); err != nil {
 				return nil, err
 			}
 		}

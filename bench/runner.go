@@ -77,7 +77,9 @@ func (r *runner) connect(ctx context.Context, target driver.Target) (err error) 
 
 // follower returns a node that does not lead. The cluster must have one shard.
 func (r *runner) follower() *cluster.Node {
-	return r.cluster.Nodes[slices.IndexFunc(r.cluster.Nodes, func(n *cluster.Node) bool { return n.Address != r.leaders[0] })]
+	return r.cluster.Nodes[slices.IndexFunc(r.cluster.Nodes, func(n *cluster.Node) bool {
+		return n.Address != r.leaders[0]
+	})]
 }
 
 // chooser returns the Choose of a load.Plan.

@@ -80,8 +80,11 @@ func (d side) on(systems ...string) (sides []side) {
 }
 
 func (o *options) side(operation load.Operation, clients int) side {
-	return side{setup: setup{shards: 1, keys: o.keys, valueBytes: valueBytes, layout: cluster.Layout{Nodes: 3, Voters: 3}},
-		operation: operation, clients: clients}
+	return side{
+		setup:     setup{shards: 1, keys: o.keys, valueBytes: valueBytes, layout: cluster.Layout{Nodes: 3, Voters: 3}},
+		operation: operation,
+		clients:   clients,
+	}
 }
 
 // againstEtcd returns copies of this side for kvorum with its default settings, etcd, kvorum with
@@ -124,8 +127,16 @@ func (o *options) scenarios() []scenario {
 		{"get-256", inShortRounds, o.side(load.Get, 256).againstEtcd("secure", "bare")},
 		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().againstEtcd("secure")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().againstEtcd("secure")},
-		{"batch", inShortRounds, slices.Concat(o.side(load.Batch, 16).againstEtcd(), o.side(load.Put, 256).as("single").on("etcd"))},
-		{"sustained", forOneMinute, slices.Concat(large.withDefaults().while(snapshotHalfway).on("kvorum"), large.on("etcd"))},
+		{
+			"batch",
+			inShortRounds,
+			slices.Concat(o.side(load.Batch, 16).againstEtcd(), o.side(load.Put, 256).as("single").on("etcd")),
+		},
+		{
+			"sustained",
+			forOneMinute,
+			slices.Concat(large.withDefaults().while(snapshotHalfway).on("kvorum"), large.on("etcd")),
+		},
 		o.regionScenario(), o.nodeScenario(), o.manyShardsScenario(),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
@@ -133,7 +144,11 @@ func (o *options) scenarios() []scenario {
 			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
 		o.overloadScenario(), o.refusalScenario(),
 		{"memory", oneByOne(measureMemory), large.againstEtcd("redis")},
-		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(int(load.Batch)).on("kvorum", "secure", "bare")},
+		{
+			"idle",
+			oneByOne(measureIdle),
+			o.side(load.Get, o.sizes.IdleConnections).withKeys(int(load.Batch)).on("kvorum", "secure", "bare"),
+		},
 		o.largeClusterScenario(),
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
 	}

@@ -31,8 +31,10 @@ type request struct {
 	// repeatable means that the request may be sent again even if an earlier attempt took effect.
 	repeatable bool
 	needsBody  bool // a write whose result is in the body of the reply, such as the sum of an increment
-	longReply  bool // a long stream: once the reply has begun, failover does not cancel it, but Config.AttemptTimeout still applies
-	localView  bool // a partitioned node would answer this request with outdated data instead of an error
+	// a long stream: once the reply has begun, failover does not cancel it, but
+	// Config.AttemptTimeout still applies
+	longReply bool
+	localView bool // a partitioned node would answer this request with outdated data instead of an error
 	// consume reads the body of a successful reply. If it is nil, the whole body is read into
 	// reply.body.
 	consume func(*http.Response, *watchdog.Watchdog) error
@@ -67,7 +69,8 @@ const (
 	maxProblem = 256 << 10 // the maximum number of bytes that are read from the body of an error reply
 )
 
-var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome + " header: the endpoint is not a kvorum node, or a proxy drops headers")
+var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome +
+	" header: the endpoint is not a kvorum node, or a proxy drops headers")
 
 // sender makes single HTTP requests, and keeps what their replies say about the cluster.
 type sender struct {
@@ -87,11 +90,15 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	defer silence.Stop()
 
 	if r.connected != nil {
-		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { r.connected() }})
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			GotConn: func(httptrace.GotConnInfo) { r.connected() },
+		})
 	}
 
 	connected := false
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = true }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected = true },
+	})
 	response, err := s.transport.RoundTrip(s.newRequest(ctx, r, endpoint))
 	if err != nil {
 		return nil, r.noReply(cause(ctx, err), endpoint, connected)
@@ -147,7 +154,15 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 		// as it does for a GET.
 		h[wire.HeaderIdempotencyKey] = nil
 	}
-	request := &http.Request{Method: r.method, URL: target(endpoint, r.path, r.query), Host: endpoint.Host, Header: h, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	request := &http.Request{
+		Method:     r.method,
+		URL:        target(endpoint, r.path, r.query),
+		Host:       endpoint.Host,
+		Header:     h,
+		Proto:      "HTTP/1.1",
+		ProtoMajor: 1,
+		ProtoMinor: 1,
+	}
 	if len(r.body) > 0 {
 		// With GetBody, http.Transport can resend the request in the one case where that is
 		// harmless: a reused connection died before any byte was written.
@@ -167,12 +182,21 @@ func (r *request) noReply(err error, endpoint *url.URL, connected bool) *Error {
 	if errors.As(err, &noTLS) && string(noTLS.RecordHeader[:]) == "HTTP/" {
 		err = http.ErrSchemeMismatch // the error that http.Client returns in this case
 	}
-	e := &Error{Operation: r.operation, Key: r.key, Outcome: wire.NotApplied, endpoint: endpoint.Host, notConnected: !connected, Err: err}
+	e := &Error{
+		Operation:    r.operation,
+		Key:          r.key,
+		Outcome:      wire.NotApplied,
+		endpoint:     endpoint.Host,
+		notConnected: !connected,
+		Err:          err,
+	}
 	switch {
 	case !connected:
 		e.Detail = "no connection to " + endpoint.Host
 	case r.write:
-		e.Outcome, e.Code, e.Detail = wire.Unknown, wire.CodeUnknownOutcome, "sent to "+endpoint.Host+", which did not answer"
+		e.Outcome = wire.Unknown
+		e.Code = wire.CodeUnknownOutcome
+		e.Detail = "sent to " + endpoint.Host + ", which did not answer"
 	default:
 		e.Detail = "no whole answer from " + endpoint.Host
 	}
@@ -198,7 +222,10 @@ func (r *request) checkOutcome(response *http.Response, endpoint *url.URL) *Erro
 func (s *sender) callReady(endpoint *url.URL) (status int) {
 	ctx, cancel := context.WithTimeout(context.Background(), min(s.config.ConnectTimeout, s.config.AttemptTimeout))
 	defer cancel()
-	response, err := s.transport.RoundTrip(s.newRequest(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint))
+	response, err := s.transport.RoundTrip(s.newRequest(ctx, &request{
+		method: http.MethodGet,
+		path:   "/v1/health/ready",
+	}, endpoint))
 	if err != nil {
 		return 0
 	}

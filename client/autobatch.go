@@ -162,17 +162,33 @@ func (call *batchedCall) answer() (*reply, *Error) {
 	}
 	switch {
 	case problem == nil && result.Outcome == wire.Applied:
-		return &reply{status: result.Status, body: result.Value, receipt: receipt, revision: result.Revision,
-			expiresIn: wire.TimeLeft(result.TTL, result.ExpiresAt), expiresAt: result.ExpiresAt, replayed: result.Replayed}, nil
+		return &reply{
+			status:    result.Status,
+			body:      result.Value,
+			receipt:   receipt,
+			revision:  result.Revision,
+			expiresIn: wire.TimeLeft(result.TTL, result.ExpiresAt),
+			expiresAt: result.ExpiresAt,
+			replayed:  result.Replayed,
+		}, nil
 	case problem == nil:
-		return nil, r.noReply(fmt.Errorf("the result says %s without a reason", result.Outcome), call.batch.endpoint, true)
+		return nil, r.noReply(fmt.Errorf("the result says %s without a reason", result.Outcome),
+			call.batch.endpoint, true)
 	case problem.Code == wire.CodeSendAlone && result.Outcome == wire.NotApplied:
 		return nil, nil
 	}
 	problem.Request = call.batch.requestID
 	return nil, &Error{
-		Operation: r.operation, Key: r.key, Outcome: r.outcome(result.Outcome, result.Status), Code: problem.Code, Status: result.Status,
-		Detail: cmp.Or(problem.Detail, problem.Title), Problem: problem, Receipt: receipt,
-		endpoint: call.batch.endpoint.Host, write: r.write, retryAfter: time.Duration(wire.Codes[problem.Code].RetryAfter) * time.Second,
+		Operation:  r.operation,
+		Key:        r.key,
+		Outcome:    r.outcome(result.Outcome, result.Status),
+		Code:       problem.Code,
+		Status:     result.Status,
+		Detail:     cmp.Or(problem.Detail, problem.Title),
+		Problem:    problem,
+		Receipt:    receipt,
+		endpoint:   call.batch.endpoint.Host,
+		write:      r.write,
+		retryAfter: time.Duration(wire.Codes[problem.Code].RetryAfter) * time.Second,
 	}
 }

@@ -56,7 +56,10 @@ func (c *Client) queuedCalls() (n int) {
 func queuePut(ctx context.Context, t *testing.T, c *Client, key string, list ...Option) <-chan error {
 	t.Helper()
 	before, ended := c.queuedCalls(), make(chan error, 1)
-	go func() { _, err := c.Put(ctx, key, nil, list...); ended <- err }()
+	go func() {
+		_, err := c.Put(ctx, key, nil, list...)
+		ended <- err
+	}()
 	waitUntil(t, "a queued put", func() bool { return c.queuedCalls() > before })
 	return ended
 }
@@ -93,7 +96,8 @@ func heldUntil(release <-chan struct{}, step http.HandlerFunc) http.HandlerFunc 
 
 func TestCallsWaitOnlyForTheirOwnQueue(t *testing.T) {
 	release, ctx := make(chan struct{}), testContext(t)
-	c, s := serveBatches(t, nil, heldUntil(release, done(200)), heldUntil(nil, nil), done(200), value("v"), autoBatchReply("", ""))
+	c, s := serveBatches(t, nil, heldUntil(release, done(200)), heldUntil(nil, nil), done(200), value("v"),
+		autoBatchReply("", ""))
 	for range queueDepth {
 		go c.Put(ctx, "slow", nil)
 	}
@@ -132,7 +136,10 @@ func TestCancelledCallsOfABatch(t *testing.T) {
 	begin := func(key string) func(want error) {
 		ctx, cancel := context.WithCancel(testContext(t))
 		ended := queuePut(ctx, t, c, key)
-		return func(want error) { cancel(); wantEnd(t, ended, want) }
+		return func(want error) {
+			cancel()
+			wantEnd(t, ended, want)
+		}
 	}
 	cancelQueued, cancelDialing, cancelSent := begin("withdrawn1"), begin("withdrawn2"), begin("sent")
 	patient := queuePut(testContext(t), t, c, "patient")
@@ -155,8 +162,10 @@ func TestEachCallOfABatchHasItsOwnOutcome(t *testing.T) {
 		want     [2]error
 		requests int
 	}{
-		"one is forbidden":   {autoBatchReply(wire.CodeForbidden, ""), [2]error{ErrNotAllowed, nil}, 1},
-		"one must go alone":  {autoBatchReply(wire.CodeSendAlone, wire.CodeUnknownOutcome), [2]error{nil, ErrUnknownOutcome}, 2},
+		"one is forbidden": {autoBatchReply(wire.CodeForbidden, ""), [2]error{ErrNotAllowed, nil}, 1},
+		"one must go alone": {
+			autoBatchReply(wire.CodeSendAlone, wire.CodeUnknownOutcome), [2]error{nil, ErrUnknownOutcome}, 2,
+		},
 		"the reply is cut":   {autoBatchReply(""), [2]error{nil, ErrUnknownOutcome}, 1},
 		"the reply is lost":  {hangUp, [2]error{ErrUnknownOutcome, ErrUnknownOutcome}, 1},
 		"a proxy refuses it": {bare(http.StatusRequestEntityTooLarge), [2]error{}, 3},
@@ -178,7 +187,10 @@ func TestLostBatchIsRepeatedOnlyUnderIdempotencyKeys(t *testing.T) {
 	c, s := serveBatches(t, nil, hangUp, autoBatchReply(""))
 	c.QueueAlways()
 	without, with := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b", IdempotencyKey("once"))
-	waitUntil(t, "the repeat", func() bool { c.SendQueued(); return len(s.requests()) == 2 })
+	waitUntil(t, "the repeat", func() bool {
+		c.SendQueued()
+		return len(s.requests()) == 2
+	})
 	wantEnd(t, without, ErrUnknownOutcome)
 	wantEnd(t, with, nil)
 	if body := s.requests()[1].body; body != `{"op":"put","key":"b","value":"","idempotency_key":"once"}`+"\n" {

@@ -30,11 +30,17 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 	begin.Start()
 	defer begin.Stop()
 	var failed error
-	r := &request{operation: "backup", method: http.MethodGet, path: "/v1/backup", query: query, consume: func(response *http.Response, silence *watchdog.Watchdog) error {
-		begin.Stop()
-		failed = read(timeoutReader{response.Body, silence})
-		return nil // an error would make the client send the request again
-	}}
+	r := &request{
+		operation: "backup",
+		method:    http.MethodGet,
+		path:      "/v1/backup",
+		query:     query,
+		consume: func(response *http.Response, silence *watchdog.Watchdog) error {
+			begin.Stop()
+			failed = read(timeoutReader{response.Body, silence})
+			return nil // an error would make the client send the request again
+		},
+	}
 	r.longReply, r.failedInBody = true, func() bool { return failed != nil }
 	if _, failure := c.doUnbounded(ctx, r); failure != nil {
 		return failure
@@ -66,6 +72,19 @@ func (c *Client) PrepareRestore(ctx context.Context, baseRevision uint64) error 
 // RestoreToken makes an access token from a backup valid in this cluster. It is safe to repeat. It
 // returns ErrConflict if a different token has the same name.
 func (c *Client) RestoreToken(ctx context.Context, t wire.Token) error {
-	r := &request{operation: "restore token", key: t.Name, method: http.MethodPost, path: "/v1/tokens", write: true, repeatable: true}
-	return c.call(ctx, r, wire.CreateToken{Name: t.Name, Permissions: t.Permissions, ID: t.ID, Hash: t.Hash, Created: t.Created}, new(wire.CreatedToken))
+	r := &request{
+		operation:  "restore token",
+		key:        t.Name,
+		method:     http.MethodPost,
+		path:       "/v1/tokens",
+		write:      true,
+		repeatable: true,
+	}
+	return c.call(ctx, r, wire.CreateToken{
+		Name:        t.Name,
+		Permissions: t.Permissions,
+		ID:          t.ID,
+		Hash:        t.Hash,
+		Created:     t.Created,
+	}, new(wire.CreatedToken))
 }

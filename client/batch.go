@@ -22,17 +22,21 @@ import (
 // Batch retries the request only if none of it was executed, or if executing it twice is harmless.
 // That is the case if every write has an IdempotencyKey (Config.AutoIdempotency adds them) and no
 // two operations are on the same key. Option: OnlyThisCall.
-func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, list ...Option) ([]wire.BatchResult, error) {
+func (c *Client) Batch(
+	ctx context.Context, operations []wire.BatchOperation, list ...Option,
+) ([]wire.BatchResult, error) {
 	const name = "batch"
 	if len(operations) > wire.MaxBatchOperations {
-		return nil, refuse(name, "", wire.CodeValueTooLarge, fmt.Sprintf("%d operations, at most %d are allowed", len(operations), wire.MaxBatchOperations))
+		return nil, refuse(name, "", wire.CodeValueTooLarge,
+			fmt.Sprintf("%d operations, at most %d are allowed", len(operations), wire.MaxBatchOperations))
 	}
 	o := c.optionsOf(list)
 	if e := o.checkForSeveralKeys(name); e != nil {
 		return nil, e
 	}
 	if o.idempotencyKey != "" || o.emptyIdempotencyKey {
-		return nil, refuse(name, "", wire.CodeInvalidRequest, "a batch takes no idempotency key as an option: set one in each operation, or set Config.AutoIdempotency")
+		return nil, refuse(name, "", wire.CodeInvalidRequest,
+			"a batch takes no idempotency key as an option: set one in each operation, or set Config.AutoIdempotency")
 	}
 	given := operations
 	if c.config.AutoIdempotency {
@@ -64,7 +68,14 @@ func hasEndpointFailure(result wire.BatchResult) bool {
 }
 
 func batchRequest(body []byte, write bool) *request {
-	return &request{operation: "batch", method: http.MethodPost, path: "/v1/batch", header: [][2]string{{"Content-Type", "application/x-ndjson"}}, body: body, write: write}
+	return &request{
+		operation: "batch",
+		method:    http.MethodPost,
+		path:      "/v1/batch",
+		header:    [][2]string{{"Content-Type", "application/x-ndjson"}},
+		body:      body,
+		write:     write,
+	}
 }
 
 // eachResult reads the reply to a batch of count operations, and calls take for each result.
@@ -83,7 +94,8 @@ func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func
 		if _, isEnd, err := parseEnd(line); isEnd {
 			return true, err
 		}
-		return false, fmt.Errorf("invalid result with index %d in a batch of %d operations, outcome %q", result.Index, count, result.Outcome)
+		return false, fmt.Errorf("invalid result with index %d in a batch of %d operations, outcome %q",
+			result.Index, count, result.Outcome)
 	})
 	if err == nil { // net/http reuses a connection only if the body was read to its end
 		_, _ = body.Read(make([]byte, 1))
@@ -173,7 +185,8 @@ func encodeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	const usualOverhead = 64 // the typical number of bytes of JSON syntax in a line
 	size := 0
 	for i := range operations {
-		size += (len(operations[i].Key)+len(operations[i].Value))*4/3 + len(operations[i].IdempotencyKey) + usualOverhead
+		size += (len(operations[i].Key)+len(operations[i].Value))*4/3 +
+			len(operations[i].IdempotencyKey) + usualOverhead
 	}
 	if size > wire.MaxBatchBytes/2 {
 		return encodeLargeBatch(operations)
@@ -200,7 +213,8 @@ func encodeLargeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	// value of the largest size that a server can allow.
 	isRestore := len(operations) == 1 && operations[0].Op == "restore"
 	if body.Len() > wire.MaxBatchBytes && !isRestore {
-		return nil, fmt.Errorf("the batch has %d bytes, at most %d are allowed: send fewer operations at a time", body.Len(), wire.MaxBatchBytes)
+		return nil, fmt.Errorf("the batch has %d bytes, at most %d are allowed: send fewer operations at a time",
+			body.Len(), wire.MaxBatchBytes)
 	}
 	return body.Bytes(), nil
 }
@@ -230,7 +244,7 @@ func writes(operations []wire.BatchOperation) bool {
 func repeatableBatch(operations []wire.BatchOperation) bool {
 	seen := map[string]bool{}
 	for _, operation := range operations {
-		if operation.Op != "get" && operation.IdempotencyKey == "" || seen[string(operation.Key)] {
+		if (operation.Op != "get" && operation.IdempotencyKey == "") || seen[string(operation.Key)] {
 			return false
 		}
 		seen[string(operation.Key)] = true

@@ -20,7 +20,12 @@ func (c *Client) Operation(ctx context.Context, idempotencyKey string) (wire.Ide
 		return wire.IdempotencyResult{}, e
 	}
 	var operation wire.IdempotencyResult
-	r := &request{operation: name, key: idempotencyKey, method: http.MethodGet, path: "/v1/operations/" + EscapeKey(idempotencyKey)}
+	r := &request{
+		operation: name,
+		key:       idempotencyKey,
+		method:    http.MethodGet,
+		path:      "/v1/operations/" + EscapeKey(idempotencyKey),
+	}
 	return operation, c.call(ctx, r, nil, &operation)
 }
 
@@ -29,7 +34,13 @@ func (c *Client) Operation(ctx context.Context, idempotencyKey string) (wire.Ide
 // while a node that is listed in --join is missing.
 func (c *Client) InitCluster(ctx context.Context) (wire.InitReply, error) {
 	var reply wire.InitReply
-	r := &request{operation: "cluster init", method: http.MethodPost, path: "/v1/cluster/init", write: true, repeatable: true}
+	r := &request{
+		operation:  "cluster init",
+		method:     http.MethodPost,
+		path:       "/v1/cluster/init",
+		write:      true,
+		repeatable: true,
+	}
 	return reply, c.call(ctx, r, nil, &reply)
 }
 
@@ -50,7 +61,8 @@ func (c *Client) Table(ctx context.Context) (wire.Table, error) {
 // TransferLeader transfers a shard's leadership to a node, or to any voter that is up if to is "".
 func (c *Client) TransferLeader(ctx context.Context, shard wire.Shard, to string) (wire.TransferReply, error) {
 	var reply wire.TransferReply
-	return reply, c.call(ctx, shardRequest("transfer the leader of", shard, "transfer-leader"), wire.TransferRequest{To: to}, &reply)
+	return reply, c.call(ctx, shardRequest("transfer the leader of", shard, "transfer-leader"),
+		wire.TransferRequest{To: to}, &reply)
 }
 
 // ChangeSettings changes the cluster settings that are not nil in change, and returns all settings.
@@ -91,7 +103,13 @@ func (c *Client) SplitShardBy(ctx context.Context, shard wire.Shard, by wire.Spl
 // node to have replicas again.
 func (c *Client) DrainNode(ctx context.Context, node string, cancel bool) (wire.Node, error) {
 	var reply wire.Node
-	r := &request{operation: "drain node", key: node, method: http.MethodPost, path: "/v1/cluster/nodes/" + EscapeKey(node) + "/drain", write: true}
+	r := &request{
+		operation: "drain node",
+		key:       node,
+		method:    http.MethodPost,
+		path:      "/v1/cluster/nodes/" + EscapeKey(node) + "/drain",
+		write:     true,
+	}
 	return reply, c.call(ctx, r, wire.DrainRequest{Cancel: cancel}, &reply)
 }
 
@@ -99,7 +117,13 @@ func (c *Client) DrainNode(ctx context.Context, node string, cancel bool) (wire.
 // replicas left.
 func (c *Client) RemoveNode(ctx context.Context, node string) (wire.Node, error) {
 	var reply wire.Node
-	r := &request{operation: "remove node", key: node, method: http.MethodDelete, path: "/v1/cluster/nodes/" + EscapeKey(node), write: true}
+	r := &request{
+		operation: "remove node",
+		key:       node,
+		method:    http.MethodDelete,
+		path:      "/v1/cluster/nodes/" + EscapeKey(node),
+		write:     true,
+	}
 	return reply, c.call(ctx, r, nil, &reply)
 }
 
@@ -130,7 +154,13 @@ func (c *Client) Health(ctx context.Context, check string) error {
 
 func shardRequest(name string, shard wire.Shard, verb string) *request {
 	id := strconv.FormatUint(uint64(shard), 10)
-	return &request{operation: name, key: "shard " + id, method: http.MethodPost, path: "/v1/cluster/shards/" + id + "/" + verb, write: true}
+	return &request{
+		operation: name,
+		key:       "shard " + id,
+		method:    http.MethodPost,
+		path:      "/v1/cluster/shards/" + id + "/" + verb,
+		write:     true,
+	}
 }
 
 // call sends r and decodes the JSON reply into out. If in is not nil, it is sent as the JSON body.
@@ -148,7 +178,14 @@ func (c *Client) call(ctx context.Context, r *request, in, out any) error {
 		return failure
 	}
 	if err := json.Unmarshal(reply.body, out); err != nil {
-		return &Error{Operation: r.operation, Key: r.key, Outcome: wire.Applied, Status: reply.status, Detail: "the reply is not what was expected", Err: err}
+		return &Error{
+			Operation: r.operation,
+			Key:       r.key,
+			Outcome:   wire.Applied,
+			Status:    reply.status,
+			Detail:    "the reply is not what was expected",
+			Err:       err,
+		}
 	}
 	return nil
 }
@@ -161,7 +198,9 @@ func (c *Client) Tokens(ctx context.Context) ([]wire.Token, error) {
 }
 
 // CreateToken creates a token. The reply is the only opportunity to get the token's secret.
-func (c *Client) CreateToken(ctx context.Context, name string, permissions wire.Permissions) (wire.CreatedToken, error) {
+func (c *Client) CreateToken(
+	ctx context.Context, name string, permissions wire.Permissions,
+) (wire.CreatedToken, error) {
 	var reply wire.CreatedToken
 	r := &request{operation: "create token", key: name, method: http.MethodPost, path: "/v1/tokens", write: true}
 	return reply, c.call(ctx, r, wire.CreateToken{Name: name, Permissions: permissions}, &reply)
@@ -170,6 +209,13 @@ func (c *Client) CreateToken(ctx context.Context, name string, permissions wire.
 // RevokeToken permanently invalidates a token.
 func (c *Client) RevokeToken(ctx context.Context, name string) (wire.Token, error) {
 	var reply wire.Token
-	r := &request{operation: "revoke token", key: name, method: http.MethodDelete, path: "/v1/tokens/" + url.PathEscape(name), write: true, repeatable: true}
+	r := &request{
+		operation:  "revoke token",
+		key:        name,
+		method:     http.MethodDelete,
+		path:       "/v1/tokens/" + url.PathEscape(name),
+		write:      true,
+		repeatable: true,
+	}
 	return reply, c.call(ctx, r, nil, &reply)
 }

@@ -177,7 +177,8 @@ func parseEndpoint(text string) (*url.URL, error) {
 		// password.
 		return nil, fmt.Errorf("client: an endpoint is not a URL such as http://host:port: %w", errors.Unwrap(err))
 	}
-	if (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || (u.Path != "" && u.Path != "/") || u.RawQuery != "" {
+	if (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || (u.Path != "" && u.Path != "/") ||
+		u.RawQuery != "" {
 		return nil, fmt.Errorf("client: endpoint %q: want http://host:port", u.Redacted())
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, User: u.User}, nil
@@ -202,10 +203,11 @@ func newTransport(config Config) *http.Transport {
 		return config.Dial(ctx, address)
 	}
 	return &http.Transport{
-		TLSClientConfig:       config.TLS,
-		DialContext:           dial,
-		Protocols:             protocols,
-		DisableCompression:    true, // values are transferred unchanged, so that Content-Length is the length of the value
+		TLSClientConfig: config.TLS,
+		DialContext:     dial,
+		Protocols:       protocols,
+		// values are transferred unchanged, so that Content-Length is the length of the value
+		DisableCompression:    true,
 		MaxIdleConns:          4 * config.MaxIdleConnections,
 		MaxIdleConnsPerHost:   config.MaxIdleConnections,
 		IdleConnTimeout:       60 * time.Second,

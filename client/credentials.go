@@ -38,14 +38,15 @@ func (c *Config) checkHeaders() error {
 	}
 	for name, values := range c.Header {
 		if !headerName.MatchString(name) || slices.ContainsFunc(values, hasControl) {
-			return fmt.Errorf("client: Header %q: want a name such as X-Tenant, and values without control characters", name)
+			return fmt.Errorf("client: Header %q: want a name such as X-Tenant, and values without control characters",
+				name)
 		}
 	}
 	return nil
 }
 
 func hasControl(value string) bool {
-	return strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
+	return strings.ContainsFunc(value, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f })
 }
 
 // mayReceive returns an error if a request to endpoint would send a token or password over the
@@ -53,12 +54,14 @@ func hasControl(value string) bool {
 func (c *Config) mayReceive(endpoint *url.URL) error {
 	hasSecret := c.Token != "" || endpoint.User != nil
 	for name := range c.Header {
-		hasSecret = hasSecret || slices.Contains([]string{"Authorization", "Proxy-Authorization", "Cookie"}, http.CanonicalHeaderKey(name))
+		hasSecret = hasSecret ||
+			slices.Contains([]string{"Authorization", "Proxy-Authorization", "Cookie"}, http.CanonicalHeaderKey(name))
 	}
 	if !hasSecret || endpoint.Scheme == "https" || isLoopback(endpoint.Hostname()) {
 		return nil
 	}
-	return fmt.Errorf("client: endpoint http://%s: a token or password is not sent over plain HTTP to another machine, where others could read it: use https://", endpoint.Host)
+	return fmt.Errorf("client: endpoint http://%s: a token or password is not sent over plain HTTP to another "+
+		"machine, where others could read it: use https://", endpoint.Host)
 }
 
 // IsProtected reports whether traffic to an endpoint is safe from eavesdropping, because the
@@ -71,5 +74,5 @@ func IsProtected(endpoint string) bool {
 
 func isLoopback(host string) bool {
 	address, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && address.Unmap().IsLoopback()
+	return host == "localhost" || (err == nil && address.Unmap().IsLoopback())
 }

@@ -13,11 +13,18 @@ import (
 // TestSecretsAreNotSentUnprotected: nobody between two machines may read them.
 func TestSecretsAreNotSentUnprotected(t *testing.T) {
 	secrets := map[string]Config{
-		"token": {Token: "secret"}, "header": {Header: http.Header{"authorization": {"Basic secret"}}}, "cookie": {Header: http.Header{"Cookie": {"a=secret"}}},
+		"token":  {Token: "secret"},
+		"header": {Header: http.Header{"authorization": {"Basic secret"}}},
+		"cookie": {Header: http.Header{"Cookie": {"a=secret"}}},
 	}
 	for endpoint, allowed := range map[string]bool{
-		"http://127.0.0.1:8080": true, "http://localhost:8080": true, "http://[::1]:8080": true, "https://kv1:8080": true,
-		"http://kv1:8080": false, "http://10.0.0.1:8080": false, "http://127.0.0.1.example.org:8080": false,
+		"http://127.0.0.1:8080":             true,
+		"http://localhost:8080":             true,
+		"http://[::1]:8080":                 true,
+		"https://kv1:8080":                  true,
+		"http://kv1:8080":                   false,
+		"http://10.0.0.1:8080":              false,
+		"http://127.0.0.1.example.org:8080": false,
 	} {
 		for name, config := range secrets {
 			config.Endpoints = []string{endpoint}
@@ -36,7 +43,10 @@ func TestSecretsAreNotSentUnprotected(t *testing.T) {
 }
 
 func TestErrorsHaveNoPassword(t *testing.T) {
-	for _, endpoint := range []string{"http://user:secret@kv1:port", "http://user:secret@kv1/path", "http://user:secret@kv1:8080", "ftp://user:secret@kv1"} {
+	for _, endpoint := range []string{
+		"http://user:secret@kv1:port", "http://user:secret@kv1/path", "http://user:secret@kv1:8080",
+		"ftp://user:secret@kv1",
+	} {
 		if _, err := New(Config{Endpoints: []string{endpoint}}); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v", endpoint, err)
 		}
@@ -60,7 +70,8 @@ func TestRequestsCarryWhoTheClientIs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		request := kv.sender.newRequest(t.Context(), &request{method: http.MethodGet, path: "/"}, kv.routes.endpoints[0])
+		request := kv.sender.newRequest(t.Context(), &request{method: http.MethodGet, path: "/"},
+			kv.routes.endpoints[0])
 		if got := request.Header.Get(test.name); got != test.is {
 			t.Errorf("%s: the header %s is %q, want %q", name, test.name, got, test.is)
 		}
@@ -68,7 +79,12 @@ func TestRequestsCarryWhoTheClientIs(t *testing.T) {
 }
 
 func TestHeadersThatCannotBeSentAreRefused(t *testing.T) {
-	for _, config := range []Config{{Token: "secret\nsecret"}, {UserAgent: "a\n"}, {Header: http.Header{"A": {"secret\n"}}}, {Header: http.Header{"A:": {"secret"}}}} {
+	for _, config := range []Config{
+		{Token: "secret\nsecret"},
+		{UserAgent: "a\n"},
+		{Header: http.Header{"A": {"secret\n"}}},
+		{Header: http.Header{"A:": {"secret"}}},
+	} {
 		if _, err := New(config); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%+v: got %v", config, err)
 		}

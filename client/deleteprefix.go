@@ -17,12 +17,22 @@ import (
 //
 // DeletePrefix sends as many requests as it needs, each limited by Config.Timeout. If progress is
 // not nil, it is called between two requests with the number of keys deleted so far.
-func (c *Client) DeletePrefix(ctx context.Context, prefix string, progress func(deleted uint64)) (deleted uint64, err error) {
+func (c *Client) DeletePrefix(
+	ctx context.Context, prefix string, progress func(deleted uint64),
+) (deleted uint64, err error) {
 	const operation = "delete-prefix"
 	if e := checkKey(operation, prefix); e != nil {
 		return 0, e
 	}
-	r := &request{operation: operation, key: prefix, method: http.MethodDelete, path: "/v1/kv", query: url.Values{"prefix": {prefix}}.Encode(), write: true, repeatable: true}
+	r := &request{
+		operation:  operation,
+		key:        prefix,
+		method:     http.MethodDelete,
+		path:       "/v1/kv",
+		query:      url.Values{"prefix": {prefix}}.Encode(),
+		write:      true,
+		repeatable: true,
+	}
 	for {
 		reply, failure := c.do(ctx, r)
 		if failure != nil {
@@ -34,7 +44,14 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, progress func(
 		}
 		var piece wire.PrefixDeleted
 		if err := json.Unmarshal(reply.body, &piece); err != nil {
-			return deleted, &Error{Operation: operation, Key: prefix, Outcome: wire.Unknown, Code: wire.CodeUnknownOutcome, Status: reply.status, Err: errNotKvorum}
+			return deleted, &Error{
+				Operation: operation,
+				Key:       prefix,
+				Outcome:   wire.Unknown,
+				Code:      wire.CodeUnknownOutcome,
+				Status:    reply.status,
+				Err:       errNotKvorum,
+			}
 		}
 		deleted += piece.Deleted
 		if piece.Complete {

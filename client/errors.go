@@ -118,13 +118,15 @@ func (e *Error) Is(target error) bool {
 	case ErrConflict:
 		return e.Code == wire.CodeConflict
 	case ErrInvalidRequest:
-		return e.Code == wire.CodeInvalidRequest || e.Code == wire.CodeMethodNotAllowed || e.Code == wire.CodeNoSuchPath || e.Code == wire.CodeNoSuchShard
+		return e.Code == wire.CodeInvalidRequest || e.Code == wire.CodeMethodNotAllowed ||
+			e.Code == wire.CodeNoSuchPath || e.Code == wire.CodeNoSuchShard
 	case ErrTooLarge:
 		return e.Status == http.StatusRequestEntityTooLarge || e.Status == http.StatusRequestURITooLong
 	case ErrOverloaded:
 		return e.Status == http.StatusTooManyRequests
 	case ErrUnavailable:
-		return (e.Status == http.StatusServiceUnavailable && !e.Is(ErrWrongCluster)) || (e.Status == 0 && e.notConnected)
+		return (e.Status == http.StatusServiceUnavailable && !e.Is(ErrWrongCluster)) ||
+			(e.Status == 0 && e.notConnected)
 	case ErrNotAllowed:
 		return e.Code == wire.CodeUnauthorized || e.Code == wire.CodeForbidden
 	case ErrStorageFull:
@@ -148,5 +150,12 @@ func OutcomeOf(err error) wire.Outcome {
 
 // refuse returns the error for an invalid request that the client rejects without sending it.
 func refuse(operation, key string, code wire.Code, detail string) *Error {
-	return &Error{Operation: operation, Key: key, Outcome: wire.NotApplied, Code: code, Status: wire.Codes[code].Status, Detail: detail}
+	return &Error{
+		Operation: operation,
+		Key:       key,
+		Outcome:   wire.NotApplied,
+		Code:      code,
+		Status:    wire.Codes[code].Status,
+		Detail:    detail,
+	}
 }

@@ -22,7 +22,8 @@ const (
 	leaveAfter = 750 * time.Millisecond
 )
 
-var errLeft = fmt.Errorf("the endpoint hangs or is not ready, and another endpoint answers: %w", context.DeadlineExceeded)
+var errLeft = fmt.Errorf("the endpoint hangs or is not ready, and another endpoint answers: %w",
+	context.DeadlineExceeded)
 
 // chooseEndpoint returns the index of the endpoint for the next attempt. The index is 0 unless the
 // first endpoint fails a probe. chooseEndpoint sends only probes and never r itself, so it is safe
@@ -92,7 +93,7 @@ func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 // endpoint, so that another endpoint could succeed. Status 0 or 2xx means that the reply was
 // missing or incomplete. Status 507 is excluded, because a full shard is full at every endpoint.
 func mayBeEndpointFailure(status int) bool {
-	return status == 0 || status/100 == 2 || status/100 == 5 && status != http.StatusInsufficientStorage
+	return status == 0 || status/100 == 2 || (status/100 == 5 && status != http.StatusInsufficientStorage)
 }
 
 // leave makes later calls start at another endpoint, and ensures that this endpoint is probed

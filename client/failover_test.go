@@ -68,15 +68,26 @@ func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
 		isRepeatable bool
 		call         func(context.Context, *Client) error
 	}{
-		"get":            {true, get},
-		"put":            {false, put},
-		"put with a key": {true, func(ctx context.Context, c *Client) error { return errorOf(c.Put(ctx, "k", nil, IdempotencyKey("i"))) }},
-		"transaction":    {false, func(ctx context.Context, c *Client) error { return errorOf(c.Transact(ctx, change)) }},
-		"split":          {false, func(ctx context.Context, c *Client) error { return errorOf(c.SplitShard(ctx, 0)) }},
-		"status":         {true, func(ctx context.Context, c *Client) error { return errorOf(c.ClusterStatus(ctx)) }},
-		"list":           {true, func(ctx context.Context, c *Client) error { return firstError(c.List(ctx, ListOptions{})) }},
-		"watch":          {true, func(ctx context.Context, c *Client) error { return firstError(c.Watch(ctx, WatchOptions{Key: "k"})) }},
-		"backup":         {true, func(ctx context.Context, c *Client) error { return c.Backup(ctx, func(io.Reader) error { return nil }) }},
+		"get": {true, get},
+		"put": {false, put},
+		"put with a key": {
+			true,
+			func(ctx context.Context, c *Client) error { return errorOf(c.Put(ctx, "k", nil, IdempotencyKey("i"))) },
+		},
+		"transaction": {false, func(ctx context.Context, c *Client) error { return errorOf(c.Transact(ctx, change)) }},
+		"split":       {false, func(ctx context.Context, c *Client) error { return errorOf(c.SplitShard(ctx, 0)) }},
+		"status":      {true, func(ctx context.Context, c *Client) error { return errorOf(c.ClusterStatus(ctx)) }},
+		"list": {
+			true, func(ctx context.Context, c *Client) error { return firstError(c.List(ctx, ListOptions{})) },
+		},
+		"watch": {
+			true,
+			func(ctx context.Context, c *Client) error { return firstError(c.Watch(ctx, WatchOptions{Key: "k"})) },
+		},
+		"backup": {
+			true,
+			func(ctx context.Context, c *Client) error { return c.Backup(ctx, func(io.Reader) error { return nil }) },
+		},
 	} {
 		for _, state := range []string{"new", "idle", "busy"} {
 			runInVirtualTime(t, name+", "+state+" client", func(t *testing.T) {
@@ -99,7 +110,8 @@ func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
 					err = test.call(t.Context(), c)
 				}
 				if err != nil || time.Since(start) > 2*time.Second || endpoints[1].requests.Load() != 0 {
-					t.Errorf("%v after %s, with %d requests to the second endpoint", err, time.Since(start), endpoints[1].requests.Load())
+					t.Errorf("%v after %s, with %d requests to the second endpoint",
+						err, time.Since(start), endpoints[1].requests.Load())
 				}
 			})
 		}
@@ -169,7 +181,8 @@ func TestNextCallAvoidsAnEndpointThatFailed(t *testing.T) {
 		return c.Backup(ctx, func(r io.Reader) error { return errorOf(io.ReadAll(r)) })
 	}
 	result := func(code wire.Code) http.HandlerFunc {
-		return value(fmt.Sprintf(`{"index":0,"status":%d,"outcome":%q,"problem":{"code":%q}}`+"\n"+`{"complete":true}`+"\n",
+		return value(fmt.Sprintf(`{"index":0,"status":%d,"outcome":%q,"problem":{"code":%q}}`+"\n"+
+			`{"complete":true}`+"\n",
 			wire.Codes[code].Status, wire.Codes[code].Outcome, code))
 	}
 	cutOff := func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") }

@@ -74,7 +74,11 @@ func serveInMemory(t *testing.T, change func(*Config), steps ...http.HandlerFunc
 
 func connect(t *testing.T, change func(*Config), endpoints ...string) *Client {
 	t.Helper()
-	config := Config{Endpoints: endpoints, Timeout: 5 * time.Second, Retry: RetryPolicy{Base: time.Millisecond, Max: 4 * time.Millisecond}}
+	config := Config{
+		Endpoints: endpoints,
+		Timeout:   5 * time.Second,
+		Retry:     RetryPolicy{Base: time.Millisecond, Max: 4 * time.Millisecond},
+	}
 	if change != nil {
 		change(&config)
 	}

@@ -19,9 +19,19 @@ import (
 // If the connection is lost, the outcome is unknown, unless the call has an idempotency key or
 // Config.AutoIdempotency is set. In that case the client retries, and gets the sum of the first
 // execution. Options: Min, Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
-func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Option) (sum int64, written Written, err error) {
+func (c *Client) Increment(
+	ctx context.Context, key string, by int64, list ...Option,
+) (sum int64, written Written, err error) {
 	const operation = "increment"
-	w := keyWrite{operation: operation, method: http.MethodPost, key: key, action: "/increment", query: url.Values{"by": {strconv.FormatInt(by, 10)}}, by: by, needsBody: true}
+	w := keyWrite{
+		operation: operation,
+		method:    http.MethodPost,
+		key:       key,
+		action:    "/increment",
+		query:     url.Values{"by": {strconv.FormatInt(by, 10)}},
+		by:        by,
+		needsBody: true,
+	}
 	o := c.optionsOf(list)
 	if o.min != nil {
 		w.query.Set("min", strconv.FormatInt(*o.min, 10))
@@ -37,7 +47,15 @@ func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Op
 		sum, err = strconv.ParseInt(string(reply.body), 10, 64)
 	}
 	if err != nil {
-		return 0, written, &Error{Operation: operation, Key: key, Outcome: wire.Applied, Status: reply.status, Detail: "the number was incremented, but the sum did not arrive", Receipt: reply.receipt, Err: err}
+		return 0, written, &Error{
+			Operation: operation,
+			Key:       key,
+			Outcome:   wire.Applied,
+			Status:    reply.status,
+			Detail:    "the number was incremented, but the sum did not arrive",
+			Receipt:   reply.receipt,
+			Err:       err,
+		}
 	}
 	return sum, written, nil
 }
@@ -58,7 +76,8 @@ func (c *Client) setExpiry(ctx context.Context, key string, expiry Option, list 
 	w := keyWrite{operation: "expiry", method: http.MethodPost, key: key, action: "/expiry"}
 	o := c.optionsOf(list)
 	if o.hasTTL || o.hasDeadline {
-		return Written{}, refuse(w.operation, key, wire.CodeInvalidRequest, "the expiry is an argument of this call: leave out TTL and ExpiresAt")
+		return Written{}, refuse(w.operation, key, wire.CodeInvalidRequest,
+			"the expiry is an argument of this call: leave out TTL and ExpiresAt")
 	}
 	expiry(&o)
 	if !o.hasTTL && !o.hasDeadline {

@@ -29,21 +29,26 @@ func TestIncrementReturnsTheSumOrItsOutcome(t *testing.T) {
 		outcome wire.Outcome
 		sent    int
 	}{
-		"sum":                          {nil, []http.HandlerFunc{expiring}, -3, wire.Applied, 1},
-		"no reply":                     {nil, []http.HandlerFunc{hangUp, value("123")}, 0, wire.Unknown, 1},
-		"no reply, with a key":         {[]Option{key}, []http.HandlerFunc{hangUp, value("123")}, 123, wire.Applied, 2},
-		"the sum is cut":               {nil, []http.HandlerFunc{cut, value("123")}, 0, wire.Applied, 1},
-		"the sum is cut, with a key":   {[]Option{key}, []http.HandlerFunc{cut, value("123")}, 123, wire.Applied, 2},
-		"no number":                    {nil, []http.HandlerFunc{problem(wire.CodeNotANumber)}, 0, wire.NotApplied, 1},
-		"a key proves that it is none": {[]Option{key}, []http.HandlerFunc{hangUp, problem(wire.CodeNotANumber)}, 0, wire.NotApplied, 2},
-		"nor is it in range":           {[]Option{key}, []http.HandlerFunc{hangUp, problem(wire.CodeNumberRange)}, 0, wire.NotApplied, 2},
+		"sum":                        {nil, []http.HandlerFunc{expiring}, -3, wire.Applied, 1},
+		"no reply":                   {nil, []http.HandlerFunc{hangUp, value("123")}, 0, wire.Unknown, 1},
+		"no reply, with a key":       {[]Option{key}, []http.HandlerFunc{hangUp, value("123")}, 123, wire.Applied, 2},
+		"the sum is cut":             {nil, []http.HandlerFunc{cut, value("123")}, 0, wire.Applied, 1},
+		"the sum is cut, with a key": {[]Option{key}, []http.HandlerFunc{cut, value("123")}, 123, wire.Applied, 2},
+		"no number":                  {nil, []http.HandlerFunc{problem(wire.CodeNotANumber)}, 0, wire.NotApplied, 1},
+		"a key proves that it is none": {
+			[]Option{key}, []http.HandlerFunc{hangUp, problem(wire.CodeNotANumber)}, 0, wire.NotApplied, 2,
+		},
+		"nor is it in range": {
+			[]Option{key}, []http.HandlerFunc{hangUp, problem(wire.CodeNumberRange)}, 0, wire.NotApplied, 2,
+		},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, s := serve(t, nil, test.steps...)
 			sum, written, err := c.Increment(testContext(t), "k", -5, test.options...)
-			if sum != test.sum || OutcomeOf(err) != test.outcome || (err == nil) != (test.sum != 0) || len(s.requests()) != test.sent {
+			if sum != test.sum || OutcomeOf(err) != test.outcome || (err == nil) != (test.sum != 0) ||
+				len(s.requests()) != test.sent {
 				t.Errorf("sum %d after %d requests: %v", sum, len(s.requests()), err)
 			}
 			if r := s.requests()[0]; r.method+" "+r.uri != "POST /v1/kv/k/increment?by=-5" {
@@ -60,10 +65,22 @@ func TestBadTTLIsRefused(t *testing.T) {
 	c, s := serve(t, nil, done(200))
 	ctx := testContext(t)
 	for name, do := range map[string]func(d time.Duration) error{
-		"put":       func(d time.Duration) error { _, err := c.Put(ctx, "k", nil, TTL(d)); return err },
-		"increment": func(d time.Duration) error { _, _, err := c.Increment(ctx, "k", 1, TTL(d)); return err },
-		"expiry":    func(d time.Duration) error { _, err := c.SetExpiry(ctx, "k", d); return err },
-		"delete":    func(d time.Duration) error { _, err := c.Delete(ctx, "k", TTL(time.Minute)); return err },
+		"put": func(d time.Duration) error {
+			_, err := c.Put(ctx, "k", nil, TTL(d))
+			return err
+		},
+		"increment": func(d time.Duration) error {
+			_, _, err := c.Increment(ctx, "k", 1, TTL(d))
+			return err
+		},
+		"expiry": func(d time.Duration) error {
+			_, err := c.SetExpiry(ctx, "k", d)
+			return err
+		},
+		"delete": func(d time.Duration) error {
+			_, err := c.Delete(ctx, "k", TTL(time.Minute))
+			return err
+		},
 	} {
 		for _, d := range []time.Duration{-time.Second, time.Microsecond, wire.MaxTTL + 1, 0} {
 			if d == 0 && name == "expiry" {
@@ -112,11 +129,13 @@ func TestDeletePrefix(t *testing.T) {
 		}
 	}
 	c, _ = serve(t, nil, part, problem(wire.CodeDiskFull))
-	if deleted, err := c.DeletePrefix(testContext(t), "a", nil); deleted != 5000 || !errors.Is(err, ErrStorageFull) || errors.Is(err, ErrNotApplied) {
+	if deleted, err := c.DeletePrefix(testContext(t), "a", nil); deleted != 5000 || !errors.Is(err, ErrStorageFull) ||
+		errors.Is(err, ErrNotApplied) {
 		t.Errorf("%d deleted: %v", deleted, err)
 	}
 	c, s = serve(t, nil, value("<html>"))
-	if _, err := c.DeletePrefix(context.Background(), "", nil); !errors.Is(err, ErrInvalidRequest) || len(s.requests()) > 0 {
+	if _, err := c.DeletePrefix(context.Background(), "", nil); !errors.Is(err, ErrInvalidRequest) ||
+		len(s.requests()) > 0 {
 		t.Errorf("without a prefix: %v", err)
 	}
 	if _, err := c.DeletePrefix(testContext(t), "a", nil); !errors.Is(err, ErrUnknownOutcome) {

@@ -55,7 +55,8 @@ func checkKey(operation, key string) *Error {
 	case key == "":
 		return refuse(operation, key, wire.CodeInvalidRequest, "the key is empty; a key has 1 to 1024 bytes")
 	case len(key) > wire.MaxKeyBytes:
-		return refuse(operation, key[:32]+"...", wire.CodeKeyTooLong, fmt.Sprintf("the key has %d bytes, at most %d are allowed", len(key), wire.MaxKeyBytes))
+		return refuse(operation, key[:32]+"...", wire.CodeKeyTooLong,
+			fmt.Sprintf("the key has %d bytes, at most %d are allowed", len(key), wire.MaxKeyBytes))
 	}
 	return nil
 }

@@ -8,8 +8,12 @@ import (
 	"testing"
 )
 
-var hardKeys = []string{"a", "user:a", "a/b", "a//b", "/", "//", ".", "..", "...", "../..", "a/../b", "%", "%2F", "%00", "\x00", " ", "a b", "+", "?x=1", "#f", "é", "日本",
-	"\xff\xfe", "a;b", "a,b", "a=b&c", "~-_.", "trailing/", "\r\n", "\n", strings.Repeat("\xff", 1024), strings.Repeat("/", 1024)}
+var hardKeys = []string{
+	"a", "user:a", "a/b", "a//b", "/", "//", ".", "..", "...", "../..", "a/../b", "%", "%2F", "%00", "\x00", " ", "a b",
+	"+", "?x=1", "#f", "é", "日本",
+	"\xff\xfe", "a;b", "a,b", "a=b&c", "~-_.", "trailing/", "\r\n", "\n", strings.Repeat("\xff", 1024),
+	strings.Repeat("/", 1024),
+}
 
 // TestEscapedKeyIsOnePathSegment: it decodes to the key, byte for byte.
 func TestEscapedKeyIsOnePathSegment(t *testing.T) {

@@ -45,10 +45,12 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	}
 	o, query := c.optionsOf(list), url.Values{}
 	if o.condition == ifAbsent {
-		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get cannot depend on the key's absence: leave out IfAbsent, and check for ErrNotFound")
+		return Item{}, refuse(operation, key, wire.CodeInvalidRequest,
+			"a get cannot depend on the key's absence: leave out IfAbsent, and check for ErrNotFound")
 	}
 	if o.hasExpiryOrBound() {
-		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get takes no TTL, ExpiresAt, Min or Max: they are for writes")
+		return Item{}, refuse(operation, key, wire.CodeInvalidRequest,
+			"a get takes no TTL, ExpiresAt, Min or Max: they are for writes")
 	}
 	if e := o.checkCondition(operation, key); e != nil {
 		return Item{}, e
@@ -56,7 +58,15 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	if err := o.readQuery(query); err != nil {
 		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, err.Error())
 	}
-	r := &request{operation: operation, key: key, method: http.MethodGet, path: keyPath + EscapeKey(key), query: query.Encode(), header: o.conditionHeader(), receipted: true}
+	r := &request{
+		operation: operation,
+		key:       key,
+		method:    http.MethodGet,
+		path:      keyPath + EscapeKey(key),
+		query:     query.Encode(),
+		header:    o.conditionHeader(),
+		receipted: true,
+	}
 	if r.query == "" && o.condition == always {
 		r.line = wire.BatchOperation{Op: "get", Key: []byte(key)}
 	}
@@ -64,7 +74,14 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	if failure != nil {
 		return Item{}, failure
 	}
-	return Item{Key: key, Value: reply.body, Revision: reply.revision, ExpiresIn: reply.expiresIn, ExpiresAt: reply.expiresAt, Receipt: reply.receipt}, nil
+	return Item{
+		Key:       key,
+		Value:     reply.body,
+		Revision:  reply.revision,
+		ExpiresIn: reply.expiresIn,
+		ExpiresAt: reply.expiresAt,
+		Receipt:   reply.receipt,
+	}, nil
 }
 
 // Put stores a value, whether or not the key exists. Without TTL or ExpiresAt the key does not
@@ -89,7 +106,9 @@ func (c *Client) Update(ctx context.Context, key string, value []byte, list ...O
 // CompareAndSet replaces the value if the key is at the given revision. Otherwise it returns
 // ErrPreconditionFailed, with the key's current revision in Error.Problem.Revision. Options: TTL,
 // ExpiresAt, IdempotencyKey.
-func (c *Client) CompareAndSet(ctx context.Context, key string, value []byte, revision uint64, list ...Option) (Written, error) {
+func (c *Client) CompareAndSet(
+	ctx context.Context, key string, value []byte, revision uint64, list ...Option,
+) (Written, error) {
 	return c.write(ctx, "compare-and-set", http.MethodPut, key, value, with(list, IfRevision(revision)))
 }
 
@@ -115,8 +134,15 @@ type keyWrite struct {
 	needsBody bool  // see request.needsBody
 }
 
-func (c *Client) write(ctx context.Context, operation, method, key string, value []byte, list []Option) (Written, error) {
-	_, written, failure := c.writeKey(ctx, keyWrite{operation: operation, method: method, key: key, value: value}, c.optionsOf(list))
+func (c *Client) write(
+	ctx context.Context, operation, method, key string, value []byte, list []Option,
+) (Written, error) {
+	_, written, failure := c.writeKey(ctx, keyWrite{
+		operation: operation,
+		method:    method,
+		key:       key,
+		value:     value,
+	}, c.optionsOf(list))
 	if failure != nil {
 		return Written{}, failure
 	}
@@ -131,22 +157,50 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 		Once()(&o)
 	}
 	w.query = o.withExpiry(w.query)
-	r := &request{operation: w.operation, key: w.key, method: w.method, path: keyPath + EscapeKey(w.key) + w.action, query: w.query.Encode(), body: w.value,
-		write: true, receipted: true, needsBody: w.needsBody, header: o.conditionHeader(), idempotencyKey: o.idempotencyKey, repeatable: o.idempotencyKey != ""}
+	r := &request{
+		operation:      w.operation,
+		key:            w.key,
+		method:         w.method,
+		path:           keyPath + EscapeKey(w.key) + w.action,
+		query:          w.query.Encode(),
+		body:           w.value,
+		write:          true,
+		receipted:      true,
+		needsBody:      w.needsBody,
+		header:         o.conditionHeader(),
+		idempotencyKey: o.idempotencyKey,
+		repeatable:     o.idempotencyKey != "",
+	}
 	r.line = w.line(o)
 	reply, failure := c.do(ctx, r)
 	if failure != nil {
 		return nil, Written{}, o.withEarlierCalls(failure)
 	}
-	return reply, Written{Revision: reply.revision, Created: reply.status == http.StatusCreated, ExpiresIn: reply.expiresIn, ExpiresAt: reply.expiresAt,
-		Replayed: reply.replayed, Receipt: reply.receipt}, nil
+	return reply, Written{
+		Revision:  reply.revision,
+		Created:   reply.status == http.StatusCreated,
+		ExpiresIn: reply.expiresIn,
+		ExpiresAt: reply.expiresAt,
+		Replayed:  reply.replayed,
+		Receipt:   reply.receipt,
+	}, nil
 }
 
 // line returns the write as a line of a batch. The line's Op is empty if the write cannot be
 // batched.
 func (w keyWrite) line(o options) wire.BatchOperation {
-	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, Min: o.min, Max: o.max, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
-		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}
+	line := wire.BatchOperation{
+		Key:            []byte(w.key),
+		Value:          w.value,
+		By:             w.by,
+		Min:            o.min,
+		Max:            o.max,
+		TTL:            uint64(o.ttl.Milliseconds()),
+		ExpiresAt:      o.deadline,
+		IfAbsent:       o.condition == ifAbsent,
+		IfPresent:      o.condition == ifPresent,
+		IdempotencyKey: o.idempotencyKey,
+	}
 	if o.condition == ifRevision {
 		revision := o.revision
 		line.IfRevision = &revision
@@ -176,9 +230,11 @@ func (w keyWrite) check(o options) *Error {
 	case isDelete && o.condition == ifAbsent:
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete cannot depend on the key's absence")
 	case isDelete && (o.hasTTL || o.hasDeadline):
-		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete takes no TTL or ExpiresAt: SetExpiry or SetDeadline makes a key expire")
+		return refuse(w.operation, w.key, wire.CodeInvalidRequest,
+			"a delete takes no TTL or ExpiresAt: SetExpiry or SetDeadline makes a key expire")
 	case w.action != "/increment" && (o.min != nil || o.max != nil):
-		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "Min and Max are for Increment: a transaction can compare a number before other writes")
+		return refuse(w.operation, w.key, wire.CodeInvalidRequest,
+			"Min and Max are for Increment: a transaction can compare a number before other writes")
 	case o.condition == ifChanged:
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "IfChanged is for reads: a write takes IfRevision")
 	}

@@ -85,7 +85,12 @@ func (c *Client) Count(ctx context.Context, o ListOptions) (int, error) {
 
 // request builds a listing request from query and the options. The caller sets the limit in query.
 func (o ListOptions) request(c *Client, operation string, query url.Values) (*request, *Error) {
-	for name, text := range map[string]string{"prefix": o.Prefix, "start": o.Start, "end": o.End, "delimiter": o.Delimiter} {
+	for name, text := range map[string]string{
+		"prefix":    o.Prefix,
+		"start":     o.Start,
+		"end":       o.End,
+		"delimiter": o.Delimiter,
+	} {
 		if text != "" {
 			query.Set(name, text)
 		}
@@ -102,7 +107,13 @@ func (o ListOptions) request(c *Client, operation string, query url.Values) (*re
 	if err := reads.readQuery(query); err != nil {
 		return nil, refuse(operation, o.Prefix, wire.CodeInvalidRequest, err.Error())
 	}
-	return &request{operation: operation, key: o.Prefix, method: http.MethodGet, path: "/v1/kv", query: query.Encode()}, nil
+	return &request{
+		operation: operation,
+		key:       o.Prefix,
+		method:    http.MethodGet,
+		path:      "/v1/kv",
+		query:     query.Encode(),
+	}, nil
 }
 
 type lister struct {
@@ -152,7 +163,8 @@ func (l *lister) runSnapshot(ctx context.Context) error {
 		return failure
 	}
 	if end.Cursor != "" && len(items) != l.options.Limit {
-		return refuse("list", l.options.Prefix, wire.CodeValueTooLarge, fmt.Sprintf("a snapshot has at most %d keys: list a narrower range, or take a backup", wire.MaxListLimit))
+		return refuse("list", l.options.Prefix, wire.CodeValueTooLarge,
+			fmt.Sprintf("a snapshot has at most %d keys: list a narrower range, or take a backup", wire.MaxListLimit))
 	}
 	for _, item := range items {
 		if !l.yield(item, nil) {
@@ -180,7 +192,14 @@ func parseItem(line []byte) (Item, error) {
 	if err := json.Unmarshal(line, &e); err != nil {
 		return Item{}, fmt.Errorf("line of a listing: %w", err)
 	}
-	return Item{Key: string(e.Key), Value: e.Value, Revision: e.Revision, ExpiresIn: wire.TimeLeft(e.TTL, e.ExpiresAt), ExpiresAt: e.ExpiresAt, IsPrefix: e.Kind == wire.CommonPrefix}, nil
+	return Item{
+		Key:       string(e.Key),
+		Value:     e.Value,
+		Revision:  e.Revision,
+		ExpiresIn: wire.TimeLeft(e.TTL, e.ExpiresAt),
+		ExpiresAt: e.ExpiresAt,
+		IsPrefix:  e.Kind == wire.CommonPrefix,
+	}, nil
 }
 
 // fetch reads one page. Config.Timeout restarts whenever a key arrives, because a long page may
@@ -287,5 +306,6 @@ func parseEnd(line []byte) (wire.End, bool, error) {
 	if end.Problem == nil {
 		return end.End, true, errors.New("the server could not complete the stream")
 	}
-	return end.End, true, fmt.Errorf("the server could not complete the stream: %s: %s", end.Problem.Code, end.Problem.Detail)
+	return end.End, true, fmt.Errorf("the server could not complete the stream: %s: %s",
+		end.Problem.Code, end.Problem.Detail)
 }

@@ -29,9 +29,15 @@ func TestListAfterABrokenReply(t *testing.T) {
 		want          string
 		err           error
 	}{
-		"reverse goes on":          {ListOptions{Reverse: true}, page("cb", ""), page("dcba", complete), "cba", nil},
-		"snapshot begins anew":     {ListOptions{Snapshot: true}, page("ab", ""), page("bc", complete), "bc", nil},
-		"snapshot takes no cursor": {ListOptions{Snapshot: true}, page("a", `{"complete":false,"count":1,"cursor":"x"}`), page("bc", complete), "bc", nil},
+		"reverse goes on":      {ListOptions{Reverse: true}, page("cb", ""), page("dcba", complete), "cba", nil},
+		"snapshot begins anew": {ListOptions{Snapshot: true}, page("ab", ""), page("bc", complete), "bc", nil},
+		"snapshot takes no cursor": {
+			ListOptions{Snapshot: true},
+			page("a", `{"complete":false,"count":1,"cursor":"x"}`),
+			page("bc", complete),
+			"bc",
+			nil,
+		},
 		"snapshot up to its limit": {ListOptions{Snapshot: true, Limit: 2}, page("", ""), page("ab", more), "ab", nil},
 		"snapshot is too large":    {ListOptions{Snapshot: true}, page("", ""), page("ab", more), "", ErrTooLarge},
 	} {

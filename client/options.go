@@ -95,9 +95,11 @@ func Once() Option {
 // becomes unknown (unless OnlyThisCall is set).
 func (o options) withEarlierCalls(failure *Error) *Error {
 	failure.IdempotencyKey = o.idempotencyKey
-	if o.idempotencyKey != "" && !o.onlyThisCall && failure.Outcome == wire.NotApplied && (failure.Status == 0 || failure.Code.IsTemporary()) {
+	if o.idempotencyKey != "" && !o.onlyThisCall && failure.Outcome == wire.NotApplied &&
+		(failure.Status == 0 || failure.Code.IsTemporary()) {
 		failure.Outcome = wire.Unknown
-		failure.Detail = "this call had no effect, but an earlier one with its idempotency key may have: " + failure.Detail
+		failure.Detail = "this call had no effect, but an earlier one with its idempotency key may have: " +
+			failure.Detail
 	}
 	return failure
 }
@@ -169,7 +171,8 @@ func (o options) hasExpiryOrBound() bool {
 // call it.
 func (o options) checkForSeveralKeys(operation string) *Error {
 	if o.condition != always || o.hasExpiryOrBound() {
-		return refuse(operation, "", wire.CodeInvalidRequest, "this call takes no condition, expiry or bound as an option: put them into its operations or comparisons")
+		return refuse(operation, "", wire.CodeInvalidRequest,
+			"this call takes no condition, expiry or bound as an option: put them into its operations or comparisons")
 	}
 	return nil
 }
@@ -178,10 +181,12 @@ func (o options) checkForSeveralKeys(operation string) *Error {
 // usually comes from the zero Item of a failed read.
 func (o options) checkCondition(operation, key string) *Error {
 	if o.condition == conflicting {
-		return refuse(operation, key, wire.CodeInvalidRequest, "the conditions exclude each other: give only one (Create, Update and CompareAndSet already include a condition)")
+		return refuse(operation, key, wire.CodeInvalidRequest, "the conditions exclude each other: "+
+			"give only one (Create, Update and CompareAndSet already include a condition)")
 	}
 	if o.revision == 0 && (o.condition == ifRevision || o.condition == ifChanged) {
-		return refuse(operation, key, wire.CodeInvalidRequest, "revision 0 is no revision: for a key that must not be there use IfAbsent")
+		return refuse(operation, key, wire.CodeInvalidRequest,
+			"revision 0 is no revision: for a key that must not be there use IfAbsent")
 	}
 	return nil
 }
@@ -208,7 +213,8 @@ func (o options) checkExpiry(operation, key string) *Error {
 		}
 	}
 	if o.hasTTL && (o.ttl < wire.MinTTL || o.ttl > wire.MaxTTL) {
-		return refuse(operation, key, wire.CodeInvalidRequest, fmt.Sprintf("the time to live is %s: use one from %s to %d days", o.ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour)))
+		return refuse(operation, key, wire.CodeInvalidRequest, fmt.Sprintf(
+			"the time to live is %s: use one from %s to %d days", o.ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour)))
 	}
 	return nil
 }

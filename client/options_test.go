@@ -34,9 +34,10 @@ func TestOptionsThatWouldBeIgnoredAreRefused(t *testing.T) {
 		"get with two conditions":                   onlyError(c.Get(ctx, "k", IfRevision(7), IfChanged(7))),
 		"get with a TTL":                            onlyError(c.Get(ctx, "k", TTL(time.Minute))),
 		"expiry with a TTL":                         onlyError(c.SetExpiry(ctx, "k", 0, TTL(time.Minute))),
-		"deadline with another":                     onlyError(c.SetDeadline(ctx, "k", time.Now(), ExpiresAt(time.Now()))),
-		"watch of key and prefix":                   watch(WatchOptions{Key: "k", Prefix: "p"}),
-		"watch of prefix and all":                   watch(WatchOptions{Prefix: "p", AllKeys: true}),
+		"deadline with another": onlyError(c.SetDeadline(ctx, "k", time.Now(),
+			ExpiresAt(time.Now()))),
+		"watch of key and prefix": watch(WatchOptions{Key: "k", Prefix: "p"}),
+		"watch of prefix and all": watch(WatchOptions{Prefix: "p", AllKeys: true}),
 	} {
 		if e, ok := err.(*Error); !ok || e.Code != wire.CodeInvalidRequest || e.Outcome != wire.NotApplied {
 			t.Errorf("%s: %v", name, err)

@@ -51,39 +51,71 @@ func TestOutcomeCoversAllAttempts(t *testing.T) {
 		is       error
 		requests int
 	}{
-		"put applied":                            {put, steps(done(200)), wire.Applied, nil, 1},
-		"put refused by condition":               {put, steps(problem(wire.CodePreconditionFailed)), wire.NotApplied, ErrPreconditionFailed, 1},
-		"put on a full disk":                     {put, steps(problem(wire.CodeDiskFull)), wire.NotApplied, ErrStorageFull, 1},
-		"put too large":                          {put, steps(problem(wire.CodeValueTooLarge)), wire.NotApplied, ErrTooLarge, 1},
-		"put refused, then applied":              {put, steps(retrySoon(wire.CodeNoLeader), retrySoon(wire.CodeOverloaded), done(201)), wire.Applied, nil, 3},
-		"put hung up":                            {put, steps(hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put refused, then hung up":              {put, steps(retrySoon(wire.CodeNoLeader), hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 2},
-		"put 504":                                {put, steps(problem(wire.CodeUnknownOutcome), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 502 of a proxy":                     {put, steps(bare(502), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 503 of a proxy":                     {put, steps(bare(503), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 429 of a proxy":                     {put, steps(bare(429), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 500 of a proxy":                     {put, steps(bare(500), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 200 of a stranger":                  {put, steps(bare(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 307 is not followed":                {put, steps(bare(307)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 400 before any handler":             {put, steps(bare(400)), wire.NotApplied, ErrNotApplied, 1},
-		"keyed put hung up, then applied":        {keyedPut, steps(hangUp, done(200)), wire.Applied, nil, 2},
-		"keyed put 504, then applied":            {keyedPut, steps(problem(wire.CodeUnknownOutcome), bare(502), done(200)), wire.Applied, nil, 3},
-		"keyed put hung up, then recorded 412":   {keyedPut, steps(hangUp, problem(wire.CodePreconditionFailed)), wire.NotApplied, ErrPreconditionFailed, 2},
-		"keyed put hung up, then 422":            {keyedPut, steps(hangUp, problem(wire.CodeIdempotencyMismatch)), wire.NotApplied, ErrIdempotencyMismatch, 2},
-		"keyed put hung up, then full disk":      {keyedPut, steps(hangUp, problem(wire.CodeDiskFull)), wire.Unknown, ErrUnknownOutcome, 2},
-		"keyed put hung up, then 400":            {keyedPut, steps(hangUp, problem(wire.CodeInvalidRequest)), wire.Unknown, ErrUnknownOutcome, 2},
-		"keyed put hung up, then a proxy's 412":  {keyedPut, steps(hangUp, bare(412)), wire.Unknown, ErrUnknownOutcome, 2},
-		"keyed put hung up, then a headless 412": {keyedPut, steps(hangUp, headless(wire.CodePreconditionFailed)), wire.Unknown, ErrUnknownOutcome, 2},
-		"put, a headless 412":                    {put, steps(headless(wire.CodePreconditionFailed)), wire.Unknown, ErrUnknownOutcome, 1},
-		"delete of an absent key":                {del, steps(problem(wire.CodeNotFound)), wire.NotApplied, ErrNotFound, 1},
-		"delete hung up":                         {del, steps(hangUp, problem(wire.CodeNotFound)), wire.Unknown, ErrUnknownOutcome, 1},
-		"get absent":                             {get, steps(absent), wire.Applied, ErrNotFound, 1},
-		"get not modified":                       {getIfChanged, steps(unmodified), wire.Applied, ErrNotModified, 1},
-		"get, a proxy's 304":                     {getIfChanged, steps(bare(304)), wire.NotApplied, ErrNotApplied, 1},
-		"get hung up, then answered":             {get, steps(hangUp, value("v")), wire.Applied, nil, 2},
-		"get through all troubles":               {get, steps(bare(502), problem(wire.CodeUnknownOutcome), retrySoon(wire.CodeReadTimeout), bare(500), value("v")), wire.Applied, nil, 5},
-		"get bad request":                        {get, steps(problem(wire.CodeInvalidRequest)), wire.NotApplied, ErrInvalidRequest, 1},
-		"get from a stranger":                    {get, steps(bare(200)), wire.NotApplied, errNotKvorum, 1},
+		"put applied": {put, steps(done(200)), wire.Applied, nil, 1},
+		"put refused by condition": {
+			put, steps(problem(wire.CodePreconditionFailed)), wire.NotApplied, ErrPreconditionFailed, 1,
+		},
+		"put on a full disk": {put, steps(problem(wire.CodeDiskFull)), wire.NotApplied, ErrStorageFull, 1},
+		"put too large":      {put, steps(problem(wire.CodeValueTooLarge)), wire.NotApplied, ErrTooLarge, 1},
+		"put refused, then applied": {
+			put, steps(retrySoon(wire.CodeNoLeader), retrySoon(wire.CodeOverloaded), done(201)), wire.Applied, nil, 3,
+		},
+		"put hung up": {put, steps(hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put refused, then hung up": {
+			put, steps(retrySoon(wire.CodeNoLeader), hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 2,
+		},
+		"put 504": {
+			put, steps(problem(wire.CodeUnknownOutcome), done(200)), wire.Unknown, ErrUnknownOutcome, 1,
+		},
+		"put 502 of a proxy":              {put, steps(bare(502), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put 503 of a proxy":              {put, steps(bare(503), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put 429 of a proxy":              {put, steps(bare(429), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put 500 of a proxy":              {put, steps(bare(500), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put 200 of a stranger":           {put, steps(bare(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put 307 is not followed":         {put, steps(bare(307)), wire.Unknown, ErrUnknownOutcome, 1},
+		"put 400 before any handler":      {put, steps(bare(400)), wire.NotApplied, ErrNotApplied, 1},
+		"keyed put hung up, then applied": {keyedPut, steps(hangUp, done(200)), wire.Applied, nil, 2},
+		"keyed put 504, then applied": {
+			keyedPut, steps(problem(wire.CodeUnknownOutcome), bare(502), done(200)), wire.Applied, nil, 3,
+		},
+		"keyed put hung up, then recorded 412": {
+			keyedPut, steps(hangUp, problem(wire.CodePreconditionFailed)), wire.NotApplied, ErrPreconditionFailed, 2,
+		},
+		"keyed put hung up, then 422": {
+			keyedPut, steps(hangUp, problem(wire.CodeIdempotencyMismatch)), wire.NotApplied, ErrIdempotencyMismatch, 2,
+		},
+		"keyed put hung up, then full disk": {
+			keyedPut, steps(hangUp, problem(wire.CodeDiskFull)), wire.Unknown, ErrUnknownOutcome, 2,
+		},
+		"keyed put hung up, then 400": {
+			keyedPut, steps(hangUp, problem(wire.CodeInvalidRequest)), wire.Unknown, ErrUnknownOutcome, 2,
+		},
+		"keyed put hung up, then a proxy's 412": {
+			keyedPut, steps(hangUp, bare(412)), wire.Unknown, ErrUnknownOutcome, 2,
+		},
+		"keyed put hung up, then a headless 412": {
+			keyedPut, steps(hangUp, headless(wire.CodePreconditionFailed)), wire.Unknown, ErrUnknownOutcome, 2,
+		},
+		"put, a headless 412": {
+			put, steps(headless(wire.CodePreconditionFailed)), wire.Unknown, ErrUnknownOutcome, 1,
+		},
+		"delete of an absent key": {del, steps(problem(wire.CodeNotFound)), wire.NotApplied, ErrNotFound, 1},
+		"delete hung up": {
+			del, steps(hangUp, problem(wire.CodeNotFound)), wire.Unknown, ErrUnknownOutcome, 1,
+		},
+		"get absent":                 {get, steps(absent), wire.Applied, ErrNotFound, 1},
+		"get not modified":           {getIfChanged, steps(unmodified), wire.Applied, ErrNotModified, 1},
+		"get, a proxy's 304":         {getIfChanged, steps(bare(304)), wire.NotApplied, ErrNotApplied, 1},
+		"get hung up, then answered": {get, steps(hangUp, value("v")), wire.Applied, nil, 2},
+		"get through all troubles": {
+			get,
+			steps(bare(502), problem(wire.CodeUnknownOutcome), retrySoon(wire.CodeReadTimeout), bare(500), value("v")),
+			wire.Applied,
+			nil,
+			5,
+		},
+		"get bad request":     {get, steps(problem(wire.CodeInvalidRequest)), wire.NotApplied, ErrInvalidRequest, 1},
+		"get from a stranger": {get, steps(bare(200)), wire.NotApplied, errNotKvorum, 1},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +144,8 @@ func TestUnknownStaysUnknown(t *testing.T) {
 	c, s := serve(t, func(c *Config) { c.Retry.MaxAttempts = 4 }, hangUp, refuseRest)
 	err := keyedPut(testContext(t), c)
 	var e *Error
-	if !errors.As(err, &e) || e.Outcome != wire.Unknown || errors.Is(err, ErrNotApplied) || e.Attempts != 4 || len(s.requests()) != 4 {
+	if !errors.As(err, &e) || e.Outcome != wire.Unknown || errors.Is(err, ErrNotApplied) || e.Attempts != 4 ||
+		len(s.requests()) != 4 {
 		t.Fatalf("%d requests, %v", len(s.requests()), err)
 	}
 }
@@ -143,7 +176,8 @@ func testUnansweredWriteIsUnknown(t *testing.T) {
 	defer close(release)
 	silent := func(http.ResponseWriter, *http.Request) { <-release }
 	c, s := serveInMemory(t, func(c *Config) { c.AttemptTimeout = 50 * time.Millisecond }, silent)
-	if err := put(testContext(t), c); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) || len(s.requests()) != 1 {
+	err := put(testContext(t), c)
+	if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) || len(s.requests()) != 1 {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)

@@ -50,10 +50,14 @@ func TestErrorHasTheServersReason(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var network pipenet.Network
 				url := network.Serve(t, test.handler)
-				c := connect(t, func(config *Config) { config.Timeout, config.Dial = 10*time.Second, network.Dial }, url)
+				c := connect(t, func(config *Config) {
+					config.Timeout = 10 * time.Second
+					config.Dial = network.Dial
+				}, url)
 				err := test.do(t.Context(), c)
 				var failure *Error
-				if !errors.As(err, &failure) || failure.Outcome != test.outcome || failure.Attempts != test.attempts || !strings.Contains(err.Error(), "start its nodes") {
+				if !errors.As(err, &failure) || failure.Outcome != test.outcome || failure.Attempts != test.attempts ||
+					!strings.Contains(err.Error(), "start its nodes") {
 					t.Error(err)
 				}
 				if !errors.Is(err, context.DeadlineExceeded) {

@@ -33,7 +33,10 @@ func listenRaw(t *testing.T, answer func(n int) string) *rawServer {
 	}
 	s := &rawServer{Listener: l}
 	var running sync.WaitGroup
-	t.Cleanup(func() { l.Close(); running.Wait() })
+	t.Cleanup(func() {
+		l.Close()
+		running.Wait()
+	})
 	running.Go(func() {
 		for {
 			conn, err := l.Accept()
@@ -93,8 +96,11 @@ const rawOK = "HTTP/1.1 200 OK\r\nKvorum-Outcome: applied\r\nETag: \"1\"\r\nCont
 // each attempt of the client.
 func TestTransportNeverReplays(t *testing.T) {
 	tests := map[string]write{
-		"put":       put,
-		"empty put": func(ctx context.Context, c *Client) error { _, err := c.Put(ctx, "k", nil); return err },
+		"put": put,
+		"empty put": func(ctx context.Context, c *Client) error {
+			_, err := c.Put(ctx, "k", nil)
+			return err
+		},
 		"delete":    del,
 		"keyed put": keyedPut,
 		"keyed empty put": func(ctx context.Context, c *Client) error {
@@ -109,7 +115,10 @@ func TestTransportNeverReplays(t *testing.T) {
 			_, err := c.Batch(ctx, []wire.BatchOperation{{Op: "put", Key: []byte("k")}})
 			return err
 		},
-		"transfer": func(ctx context.Context, c *Client) error { _, err := c.TransferLeader(ctx, 1, ""); return err },
+		"transfer": func(ctx context.Context, c *Client) error {
+			_, err := c.TransferLeader(ctx, 1, "")
+			return err
+		},
 	}
 	for name, do := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -150,7 +159,8 @@ func TestIdempotencyKeyArrives(t *testing.T) {
 	if err := put(testContext(t), auto); err != nil {
 		t.Fatal(err)
 	}
-	first, second := s.requests()[0].header.Get(wire.HeaderIdempotencyKey), s.requests()[1].header.Get(wire.HeaderIdempotencyKey)
+	first := s.requests()[0].header.Get(wire.HeaderIdempotencyKey)
+	second := s.requests()[1].header.Get(wire.HeaderIdempotencyKey)
 	if len(first) != 32 || first != second {
 		t.Fatalf("keys %q and %q", first, second)
 	}

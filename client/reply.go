@@ -28,7 +28,14 @@ func newReply(response *http.Response) *reply {
 // says so, or if the status is one that servers and proxies send before they execute or forward a
 // request.
 func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
-	e := &Error{Operation: r.operation, Key: r.key, write: r.write, Status: response.StatusCode, Receipt: wire.ParseReceipt(response.Header), endpoint: endpoint.Host}
+	e := &Error{
+		Operation: r.operation,
+		Key:       r.key,
+		write:     r.write,
+		Status:    response.StatusCode,
+		Receipt:   wire.ParseReceipt(response.Header),
+		endpoint:  endpoint.Host,
+	}
 	said := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxProblem))
 	if err != nil { // the problem code did not arrive, so treat this as a missing reply, which allows a retry
@@ -39,7 +46,8 @@ func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 		return e
 	}
 	var problem wire.Problem
-	if strings.HasPrefix(response.Header.Get("Content-Type"), wire.MediaTypeProblem) && json.Unmarshal(body, &problem) == nil {
+	if strings.HasPrefix(response.Header.Get("Content-Type"), wire.MediaTypeProblem) &&
+		json.Unmarshal(body, &problem) == nil {
 		e.Problem, e.Code, e.Detail = &problem, problem.Code, problem.Detail
 		if e.Detail == "" {
 			e.Detail = problem.Title
@@ -85,8 +93,10 @@ func (r *request) outcome(said wire.Outcome, status int) wire.Outcome {
 // refused before it was carried out.
 func refusedUnread(status int) bool {
 	switch status {
-	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired,
-		http.StatusLengthRequired, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusUnsupportedMediaType,
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed,
+		http.StatusProxyAuthRequired,
+		http.StatusLengthRequired, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
+		http.StatusUnsupportedMediaType,
 		http.StatusExpectationFailed, http.StatusRequestHeaderFieldsTooLarge, http.StatusHTTPVersionNotSupported:
 		return true
 	}

@@ -22,9 +22,15 @@ func TestMethodsSendTheirRequests(t *testing.T) {
 		headers string // name: value, separated by |
 		body    string
 	}{
-		"put":    {put, "PUT /v1/kv/k", "", "v"},
-		"create": {func(ctx context.Context, c *Client) error { _, err := c.Create(ctx, "k", []byte("v")); return err }, "PUT /v1/kv/k", "If-None-Match: *", "v"},
-		"update": {func(ctx context.Context, c *Client) error { _, err := c.Update(ctx, "k", []byte("v")); return err }, "PUT /v1/kv/k", "If-Match: *", "v"},
+		"put": {put, "PUT /v1/kv/k", "", "v"},
+		"create": {func(ctx context.Context, c *Client) error {
+			_, err := c.Create(ctx, "k", []byte("v"))
+			return err
+		}, "PUT /v1/kv/k", "If-None-Match: *", "v"},
+		"update": {func(ctx context.Context, c *Client) error {
+			_, err := c.Update(ctx, "k", []byte("v"))
+			return err
+		}, "PUT /v1/kv/k", "If-Match: *", "v"},
 		"update at": {func(ctx context.Context, c *Client) error {
 			_, err := c.Update(ctx, "k", nil, IfRevision(3))
 			return err
@@ -41,18 +47,38 @@ func TestMethodsSendTheirRequests(t *testing.T) {
 			_, err := c.SetExpiry(ctx, "k/l", 5*time.Millisecond, IfRevision(3))
 			return err
 		}, "POST /v1/kv/k%2Fl/expiry?ttl=5ms", `If-Match: "3"`, ""},
-		"no expiry":   {func(ctx context.Context, c *Client) error { _, err := c.SetExpiry(ctx, "k", 0); return err }, "POST /v1/kv/k/expiry?ttl=none", "", ""},
-		"delete at":   {func(ctx context.Context, c *Client) error { _, err := c.Delete(ctx, "k", IfRevision(3)); return err }, "DELETE /v1/kv/k", `If-Match: "3"`, ""},
-		"bounded get": {func(ctx context.Context, c *Client) error { _, err := c.Get(ctx, "k", MaxStale(5e8)); return err }, "GET /v1/kv/k?consistency=bounded&max_stale=500ms", "", ""},
+		"no expiry": {func(ctx context.Context, c *Client) error {
+			_, err := c.SetExpiry(ctx, "k", 0)
+			return err
+		}, "POST /v1/kv/k/expiry?ttl=none", "", ""},
+		"delete at": {func(ctx context.Context, c *Client) error {
+			_, err := c.Delete(ctx, "k", IfRevision(3))
+			return err
+		}, "DELETE /v1/kv/k", `If-Match: "3"`, ""},
+		"bounded get": {func(ctx context.Context, c *Client) error {
+			_, err := c.Get(ctx, "k", MaxStale(5e8))
+			return err
+		}, "GET /v1/kv/k?consistency=bounded&max_stale=500ms", "", ""},
 		"stale get": {func(ctx context.Context, c *Client) error {
 			_, err := c.Get(ctx, "k", Consistency(wire.Stale))
 			return err
 		}, "GET /v1/kv/k?consistency=stale", "", ""},
-		"get if changed": {func(ctx context.Context, c *Client) error { _, err := c.Get(ctx, "k", IfChanged(3)); return err }, "GET /v1/kv/k", `If-None-Match: "3"`, ""},
-		"get at":         {func(ctx context.Context, c *Client) error { _, err := c.Get(ctx, "k", IfRevision(3)); return err }, "GET /v1/kv/k", `If-Match: "3"`, ""},
-		"get if there":   {func(ctx context.Context, c *Client) error { _, err := c.Get(ctx, "k", IfPresent()); return err }, "GET /v1/kv/k", `If-Match: *`, ""},
-		"plain get":      {get, "GET /v1/kv/k", "", ""},
-		"health":         {func(ctx context.Context, c *Client) error { return c.Health(ctx, "live") }, "GET /v1/health/live", "", ""},
+		"get if changed": {func(ctx context.Context, c *Client) error {
+			_, err := c.Get(ctx, "k", IfChanged(3))
+			return err
+		}, "GET /v1/kv/k", `If-None-Match: "3"`, ""},
+		"get at": {func(ctx context.Context, c *Client) error {
+			_, err := c.Get(ctx, "k", IfRevision(3))
+			return err
+		}, "GET /v1/kv/k", `If-Match: "3"`, ""},
+		"get if there": {func(ctx context.Context, c *Client) error {
+			_, err := c.Get(ctx, "k", IfPresent())
+			return err
+		}, "GET /v1/kv/k", `If-Match: *`, ""},
+		"plain get": {get, "GET /v1/kv/k", "", ""},
+		"health": {
+			func(ctx context.Context, c *Client) error { return c.Health(ctx, "live") }, "GET /v1/health/live", "", "",
+		},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -80,7 +106,8 @@ func TestManagementCallsSendTheirRequests(t *testing.T) {
 	answer := func(body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }
 	}
-	c, s := serve(t, nil, answer(`{"shard":1,"from":"a","leader":"b"}`), answer(`{"shard":2,"replicas":{"a":7}}`), answer(`{"idempotency_key":"x/y","status":201,"outcome":"applied"}`),
+	c, s := serve(t, nil, answer(`{"shard":1,"from":"a","leader":"b"}`), answer(`{"shard":2,"replicas":{"a":7}}`),
+		answer(`{"idempotency_key":"x/y","status":201,"outcome":"applied"}`),
 		answer(`{"shards":[{"shard":0,"leader":"a"}]}`), problem(wire.CodeNotFound), answer("not json"))
 	if r, err := c.TransferLeader(ctx, 1, "b"); err != nil || r.Leader != "b" {
 		t.Error(r, err)
@@ -104,7 +131,8 @@ func TestManagementCallsSendTheirRequests(t *testing.T) {
 	for _, r := range s.requests() {
 		lines = append(lines, r.method+" "+r.uri+" "+r.body)
 	}
-	want := `POST /v1/cluster/shards/1/transfer-leader {"to":"b"};POST /v1/cluster/shards/2/snapshot ;GET /v1/operations/x%2Fy ;GET /v1/cluster ;GET /v1/operations/z ;GET /v1/cluster/table `
+	want := `POST /v1/cluster/shards/1/transfer-leader {"to":"b"};POST /v1/cluster/shards/2/snapshot ;GET ` +
+		`/v1/operations/x%2Fy ;GET /v1/cluster ;GET /v1/operations/z ;GET /v1/cluster/table `
 	if got := strings.Join(lines, ";"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
@@ -117,8 +145,14 @@ func TestZeroConfigReachesTheDefaultAddress(t *testing.T) {
 }
 
 func TestNewRefusesBadConfig(t *testing.T) {
-	for _, config := range []Config{{Endpoints: []string{"127.0.0.1:80"}}, {Endpoints: []string{"ftp://x"}}, {Endpoints: []string{"http://user:word@x"}}, {Endpoints: []string{"http://x/path"}},
-		{Endpoints: []string{"http://x"}, Consistency: "strong"}, {Endpoints: []string{"http://x"}, Consistency: wire.Bounded}} {
+	for _, config := range []Config{
+		{Endpoints: []string{"127.0.0.1:80"}},
+		{Endpoints: []string{"ftp://x"}},
+		{Endpoints: []string{"http://user:word@x"}},
+		{Endpoints: []string{"http://x/path"}},
+		{Endpoints: []string{"http://x"}, Consistency: "strong"},
+		{Endpoints: []string{"http://x"}, Consistency: wire.Bounded},
+	} {
 		if _, err := New(config); err == nil {
 			t.Errorf("%+v was taken", config)
 		}

@@ -69,7 +69,11 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			c.routes.avoid(endpoint) // otherwise calls with a short deadline would never reach another endpoint
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
-			failure: failure, took: time.Since(begun), otherNext: len(endpoints) > 1, triedAll: triedAll, endpoints: len(endpoints),
+			failure:   failure,
+			took:      time.Since(begun),
+			otherNext: len(endpoints) > 1,
+			triedAll:  triedAll,
+			endpoints: len(endpoints),
 		})
 		if final != nil {
 			return nil, final
@@ -108,7 +112,7 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 	if failure.Code == wire.CodeOverloaded && wait == failure.retryAfter {
 		wait = min(wait, longestOverloadWait(ctx, last))
 	}
-	if last.triedAll && s.unreachable(wait) || s.wrongClusters > wrongClusterRounds*last.endpoints {
+	if (last.triedAll && s.unreachable(wait)) || s.wrongClusters > wrongClusterRounds*last.endpoints {
 		again = false
 	}
 	failure = failure.withReason(s.reason)
@@ -155,7 +159,7 @@ func (s *attempts) record(failure *Error) {
 	// For a long stream, count an untrusted certificate like a wrong cluster, so that the retries
 	// stop. A watch has no timeout, so it would otherwise retry forever and never report the
 	// certificate error.
-	if failure.Code == wire.CodeWrongCluster || s.request.longReply && isUntrusted(failure) {
+	if failure.Code == wire.CodeWrongCluster || (s.request.longReply && isUntrusted(failure)) {
 		s.wrongClusters++
 	} else {
 		s.wrongClusters = 0
@@ -174,7 +178,8 @@ func (s *attempts) record(failure *Error) {
 // key.
 func (s *attempts) mayRepeat(failure *Error) bool {
 	keyHolds := !s.mayBeApplied || time.Since(s.start) < keyProofTime
-	return keyHolds && s.request.repeatableAfter(failure, s.mayBeApplied) && !errors.Is(failure.Err, http.ErrSchemeMismatch)
+	return keyHolds && s.request.repeatableAfter(failure, s.mayBeApplied) &&
+		!errors.Is(failure.Err, http.ErrSchemeMismatch)
 }
 
 // unreachable reports whether the operation should give up because no attempt has found a listening
@@ -193,7 +198,8 @@ func finalOutcome(failure *Error, proved bool) *Error {
 		return failure
 	}
 	failure.Outcome, failure.Code = wire.Unknown, wire.CodeUnknownOutcome
-	failure.Detail = "an earlier attempt was sent and not answered, and may still take effect; the last one: " + failure.Detail
+	failure.Detail = "an earlier attempt was sent and not answered, and may still take effect; the last one: " +
+		failure.Detail
 	return failure
 }
 
@@ -205,7 +211,8 @@ func (e *Error) withReason(told *Error) *Error {
 	case e.Status != 0 || told == nil:
 		return e
 	case e.Outcome == wire.Unknown:
-		e.Detail = fmt.Sprintf("an earlier attempt was answered by %d %s: %s; the last one was %s", told.Status, told.Code, told.Detail, e.Detail)
+		e.Detail = fmt.Sprintf("an earlier attempt was answered by %d %s: %s; the last one was %s",
+			told.Status, told.Code, told.Detail, e.Detail)
 		return e
 	case errors.Is(e.Err, context.DeadlineExceeded):
 		reason := *told
@@ -219,7 +226,8 @@ func (e *Error) withReason(told *Error) *Error {
 // idempotency key, the servers record the result of the first execution and return it to every
 // retry. They do not record refusals that come before the execution, such as 429 and 503.
 func (r *request) keyProves(e *Error) bool {
-	if r.operation == transactionOperation { // a transaction across shards can be refused without a record under its idempotency key
+	// a transaction across shards can be refused without a record under its idempotency key
+	if r.operation == transactionOperation {
 		return r.idempotencyKey != "" && e.Code == wire.CodeIdempotencyMismatch
 	}
 	return r.idempotencyKey != "" && recorded(e.Code)
@@ -227,7 +235,8 @@ func (r *request) keyProves(e *Error) bool {
 
 func recorded(code wire.Code) bool {
 	switch code {
-	case wire.CodePreconditionFailed, wire.CodeNotFound, wire.CodeIdempotencyMismatch, wire.CodeNotANumber, wire.CodeNumberRange:
+	case wire.CodePreconditionFailed, wire.CodeNotFound, wire.CodeIdempotencyMismatch, wire.CodeNotANumber,
+		wire.CodeNumberRange:
 		return true
 	}
 	return false
@@ -272,7 +281,8 @@ func (p RetryPolicy) wait(n int, e *Error, otherNode bool) time.Duration {
 // onlyThisNode reports whether another node may succeed where this one failed.
 func onlyThisNode(e *Error) bool {
 	switch e.Code {
-	case wire.CodeWrongCluster, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled, wire.CodeReadTimeout, wire.CodeUnreachable, wire.CodeMisdirected:
+	case wire.CodeWrongCluster, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled, wire.CodeReadTimeout,
+		wire.CodeUnreachable, wire.CodeMisdirected:
 		return true
 	}
 	return e.notConnected
@@ -287,7 +297,8 @@ func isUntrusted(e *Error) bool {
 // refused, or the host name does not exist. A timeout proves nothing.
 func noListener(e *Error) bool {
 	var unknownName *net.DNSError
-	return e.notConnected && (errors.Is(e.Err, syscall.ECONNREFUSED) || errors.As(e.Err, &unknownName) && unknownName.IsNotFound)
+	return e.notConnected &&
+		(errors.Is(e.Err, syscall.ECONNREFUSED) || (errors.As(e.Err, &unknownName) && unknownName.IsNotFound))
 }
 
 // sleep waits for d. If ctx ends first, it returns the cause. It fails at once if less than

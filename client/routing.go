@@ -129,7 +129,8 @@ func (rs *routes) answered(r *request, endpoint *url.URL, receipt wire.Receipt) 
 
 // failed marks the slot table as stale if the error of an attempt suggests that it is outdated.
 func (rs *routes) failed(e *Error) {
-	if e.notConnected || e.Code == wire.CodeWrongCluster || e.Code == wire.CodeNoLeader || e.Code == wire.CodeMisdirected {
+	if e.notConnected || e.Code == wire.CodeWrongCluster || e.Code == wire.CodeNoLeader ||
+		e.Code == wire.CodeMisdirected {
 		rs.stale.Store(true)
 	}
 }

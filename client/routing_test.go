@@ -21,9 +21,18 @@ func TestDirectRoutingAsksTheShard(t *testing.T) {
 	one, two := httptest.NewServer(follower), httptest.NewServer(leader)
 	defer one.Close()
 	defer two.Close()
-	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{
-		2: {{ID: "n0", APIAddress: one.Listener.Addr().String()}, {ID: "n1", APIAddress: two.Listener.Addr().String()}, {ID: "n2"}},
-	}}
+	table := wire.Table{
+		Epoch:        3,
+		SlotFunction: "last-byte",
+		Slots:        make([]wire.Shard, 256),
+		Shards: map[wire.Shard][]wire.Member{
+			2: {
+				{ID: "n0", APIAddress: one.Listener.Addr().String()},
+				{ID: "n1", APIAddress: two.Listener.Addr().String()},
+				{ID: "n2"},
+			},
+		},
+	}
 	table.Slots['a'] = 2
 	c, front := serve(t, func(c *Config) { c.DirectRouting = true }, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/cluster/table" {
@@ -54,14 +63,24 @@ func TestDirectRoutingAsksTheShard(t *testing.T) {
 // TestDirectRoutingLeavesASilentMember: the first member never answers, and the deadline of each
 // call ends before another attempt.
 func TestDirectRoutingLeavesASilentMember(t *testing.T) {
-	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		<-r.Context().Done()
+	}))
 	healthy := httptest.NewServer(done(200))
 	defer silent.Close()
 	defer silent.CloseClientConnections() // of a probe
 	defer healthy.Close()
-	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{
-		0: {{ID: "n0", APIAddress: silent.Listener.Addr().String()}, {ID: "n1", APIAddress: healthy.Listener.Addr().String()}},
-	}}
+	table := wire.Table{
+		Epoch:        3,
+		SlotFunction: "last-byte",
+		Slots:        make([]wire.Shard, 256),
+		Shards: map[wire.Shard][]wire.Member{
+			0: {
+				{ID: "n0", APIAddress: silent.Listener.Addr().String()},
+				{ID: "n1", APIAddress: healthy.Listener.Addr().String()},
+			},
+		},
+	}
 	c, _ := serve(t, func(c *Config) { c.DirectRouting = true }, bare(http.StatusNotFound))
 	c.routes.table.Store(&table)
 	var err error
@@ -84,15 +103,28 @@ func retryAfterClose(t *testing.T, c *Client) error {
 
 func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
 	// the CRC-32C of 123456789 is e3069283
-	table := &wire.Table{Slots: make([]wire.Shard, 256), Divisions: []wire.Division{{Slots: []int{'9'}, Parts: []wire.Part{{}, {FirstBucket: 0x83, Shard: 1}, {FirstBucket: 0x84}}}},
-		Shards: map[wire.Shard][]wire.Member{0: {{ID: "n0", APIAddress: "127.0.0.1:1"}}, 1: {{ID: "n1", APIAddress: "127.0.0.1:2"}}}}
+	table := &wire.Table{
+		Slots: make([]wire.Shard, 256),
+		Divisions: []wire.Division{
+			{Slots: []int{'9'}, Parts: []wire.Part{{}, {FirstBucket: 0x83, Shard: 1}, {FirstBucket: 0x84}}},
+		},
+		Shards: map[wire.Shard][]wire.Member{
+			0: {{ID: "n0", APIAddress: "127.0.0.1:1"}},
+			1: {{ID: "n1", APIAddress: "127.0.0.1:2"}},
+		},
+	}
 	c, err := New(Config{Endpoints: []string{"http://127.0.0.1:9"}, DirectRouting: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	c.routes.table.Store(table)
-	for key, want := range map[string]string{"123456789": "127.0.0.1:2", "9": "127.0.0.1:1", "a": "127.0.0.1:1", "": "127.0.0.1:9"} {
+	for key, want := range map[string]string{
+		"123456789": "127.0.0.1:2",
+		"9":         "127.0.0.1:1",
+		"a":         "127.0.0.1:1",
+		"":          "127.0.0.1:9",
+	} {
 		if got := c.routes.candidates(t.Context(), &request{key: key, receipted: true})[0].Host; got != want {
 			t.Errorf("%q goes to %s, want %s", key, got, want)
 		}
@@ -102,7 +134,15 @@ func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
 func TestReceiptIsReadFromHeaders(t *testing.T) {
 	c, _ := serve(t, nil, value("v"))
 	item, err := c.Get(testContext(t), "k")
-	want := wire.Receipt{Node: "n1", Shard: 2, Epoch: 3, Term: 4, Index: 5, Consistency: wire.Linearizable, AtLeader: true}
+	want := wire.Receipt{
+		Node:        "n1",
+		Shard:       2,
+		Epoch:       3,
+		Term:        4,
+		Index:       5,
+		Consistency: wire.Linearizable,
+		AtLeader:    true,
+	}
 	if err != nil || item.Receipt != want || item.Revision != 7 {
 		t.Fatalf("%+v, %v", item, err)
 	}
@@ -117,15 +157,21 @@ func TestRetryWaitsGrow(t *testing.T) {
 		otherNode bool
 		low, high time.Duration
 	}{
-		"first":                       {0, &Error{}, false, 5 * time.Millisecond, 10 * time.Millisecond},
-		"third":                       {2, &Error{}, false, 20 * time.Millisecond, 40 * time.Millisecond},
-		"capped":                      {20, &Error{}, false, 500 * time.Millisecond, time.Second},
-		"far beyond":                  {900, &Error{}, false, 500 * time.Millisecond, time.Second},
-		"server's wish":               {0, &Error{Code: wire.CodeOverloaded, retryAfter: asked}, true, asked, asked},
-		"draining, same node":         {0, &Error{Code: wire.CodeDraining, retryAfter: asked}, false, asked, asked},
-		"draining, ask another":       {0, &Error{Code: wire.CodeDraining, retryAfter: asked}, true, 5 * time.Millisecond, 10 * time.Millisecond},
-		"shorter wish than ours":      {20, &Error{Code: wire.CodeOverloaded, retryAfter: 1}, false, 500 * time.Millisecond, time.Second},
-		"connection refused, another": {0, &Error{notConnected: true}, true, 5 * time.Millisecond, 10 * time.Millisecond},
+		"first":               {0, &Error{}, false, 5 * time.Millisecond, 10 * time.Millisecond},
+		"third":               {2, &Error{}, false, 20 * time.Millisecond, 40 * time.Millisecond},
+		"capped":              {20, &Error{}, false, 500 * time.Millisecond, time.Second},
+		"far beyond":          {900, &Error{}, false, 500 * time.Millisecond, time.Second},
+		"server's wish":       {0, &Error{Code: wire.CodeOverloaded, retryAfter: asked}, true, asked, asked},
+		"draining, same node": {0, &Error{Code: wire.CodeDraining, retryAfter: asked}, false, asked, asked},
+		"draining, ask another": {
+			0, &Error{Code: wire.CodeDraining, retryAfter: asked}, true, 5 * time.Millisecond, 10 * time.Millisecond,
+		},
+		"shorter wish than ours": {
+			20, &Error{Code: wire.CodeOverloaded, retryAfter: 1}, false, 500 * time.Millisecond, time.Second,
+		},
+		"connection refused, another": {
+			0, &Error{notConnected: true}, true, 5 * time.Millisecond, 10 * time.Millisecond,
+		},
 	}
 	for name, test := range tests {
 		for range 50 {
@@ -142,14 +188,26 @@ func TestLongRetryAfterLeavesAnotherAttempt(t *testing.T) {
 		deadline, want time.Duration
 	}{
 		"another endpoint was not tried": {failedAttempt{otherNext: true}, time.Minute, time.Second},
-		"all endpoints were tried":       {failedAttempt{otherNext: true, triedAll: true}, time.Minute, 8 * time.Second},
-		"the deadline is earlier":        {failedAttempt{triedAll: true}, 6 * time.Second, 3 * time.Second},
+		"all endpoints were tried": {
+			failedAttempt{otherNext: true, triedAll: true}, time.Minute, 8 * time.Second,
+		},
+		"the deadline is earlier": {failedAttempt{triedAll: true}, 6 * time.Second, 3 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 			defer cancel()
-			s := attempts{request: &request{}, start: time.Now(), policy: RetryPolicy{Base: time.Millisecond, Max: time.Second}}
-			c.last.failure = &Error{Status: 429, Code: wire.CodeOverloaded, Outcome: wire.NotApplied, Attempts: 1, retryAfter: 8 * time.Second}
+			s := attempts{
+				request: &request{},
+				start:   time.Now(),
+				policy:  RetryPolicy{Base: time.Millisecond, Max: time.Second},
+			}
+			c.last.failure = &Error{
+				Status:     429,
+				Code:       wire.CodeOverloaded,
+				Outcome:    wire.NotApplied,
+				Attempts:   1,
+				retryAfter: 8 * time.Second,
+			}
 			if err := s.prepareRetry(ctx, c.last); err != nil || time.Since(s.start) != c.want {
 				t.Errorf("%s: %v after %s, want another attempt after %s", name, err, time.Since(s.start), c.want)
 			}
@@ -178,7 +236,8 @@ func TestRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
 }
 
 func testRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
-	c, s := serveInMemory(t, func(c *Config) { c.Timeout = 900 * time.Millisecond }, problem(wire.CodeIdempotencyFull), done(200))
+	c, s := serveInMemory(t, func(c *Config) { c.Timeout = 900 * time.Millisecond },
+		problem(wire.CodeIdempotencyFull), done(200))
 	start := time.Now()
 	err := put(testContext(t), c)
 	if OutcomeOf(err) != wire.NotApplied || len(s.requests()) != 1 || time.Since(start) > 800*time.Millisecond {
@@ -192,7 +251,9 @@ func testRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
 }
 
 func TestShortCallsLeaveASilentEndpoint(t *testing.T) {
-	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		<-r.Context().Done()
+	}))
 	defer silent.Close()
 	defer silent.CloseClientConnections() // of a probe
 	good := httptest.NewServer(&script{steps: []http.HandlerFunc{value("v")}})

@@ -60,13 +60,55 @@ func TestListContinuesAfterPagesAndErrors(t *testing.T) {
 		keys    []string
 		fails   bool
 	}{
-		"one page":   {[]http.HandlerFunc{lines(false, entry(`"complete"`), entry("a"), end(2, ""))}, ListOptions{}, []string{`"complete"`, "a"}, false},
-		"empty":      {[]http.HandlerFunc{lines(false, end(0, ""))}, ListOptions{Prefix: "x"}, nil, false},
-		"pages":      {[]http.HandlerFunc{lines(false, entry("a"), end(1, "c1")), lines(false, entry("b"), end(1, "c2")), lines(false, end(0, ""))}, ListOptions{PageSize: 1}, []string{"a", "b"}, false},
-		"limit":      {[]http.HandlerFunc{lines(false, entry("a"), entry("b"), end(2, "c1")), lines(false, entry("c"), end(1, "c2"))}, ListOptions{Limit: 3, PageSize: 2}, []string{"a", "b", "c"}, false},
-		"cut":        {[]http.HandlerFunc{lines(true, entry("a"), entry("b")), lines(false, entry("a"), entry("b"), entry("c"), end(3, ""))}, ListOptions{}, []string{"a", "b", "c"}, false},
-		"no end":     {[]http.HandlerFunc{lines(false, entry("a")), lines(false, entry("a"), entry("b"), end(2, ""))}, ListOptions{}, []string{"a", "b"}, false},
-		"incomplete": {[]http.HandlerFunc{lines(false, entry("a"), wire.End{Count: 1, Problem: &broken}), lines(false, entry("a"), entry("b"), end(2, ""))}, ListOptions{}, []string{"a", "b"}, false},
+		"one page": {
+			[]http.HandlerFunc{lines(false, entry(`"complete"`), entry("a"), end(2, ""))},
+			ListOptions{},
+			[]string{`"complete"`, "a"},
+			false,
+		},
+		"empty": {[]http.HandlerFunc{lines(false, end(0, ""))}, ListOptions{Prefix: "x"}, nil, false},
+		"pages": {
+			[]http.HandlerFunc{
+				lines(false, entry("a"), end(1, "c1")), lines(false, entry("b"), end(1, "c2")),
+				lines(false, end(0, "")),
+			},
+			ListOptions{PageSize: 1},
+			[]string{"a", "b"},
+			false,
+		},
+		"limit": {
+			[]http.HandlerFunc{
+				lines(false, entry("a"), entry("b"), end(2, "c1")),
+				lines(false, entry("c"), end(1, "c2")),
+			},
+			ListOptions{Limit: 3, PageSize: 2},
+			[]string{"a", "b", "c"},
+			false,
+		},
+		"cut": {
+			[]http.HandlerFunc{
+				lines(true, entry("a"), entry("b")),
+				lines(false, entry("a"), entry("b"), entry("c"), end(3, "")),
+			},
+			ListOptions{},
+			[]string{"a", "b", "c"},
+			false,
+		},
+		"no end": {
+			[]http.HandlerFunc{lines(false, entry("a")), lines(false, entry("a"), entry("b"), end(2, ""))},
+			ListOptions{},
+			[]string{"a", "b"},
+			false,
+		},
+		"incomplete": {
+			[]http.HandlerFunc{
+				lines(false, entry("a"), wire.End{Count: 1, Problem: &broken}),
+				lines(false, entry("a"), entry("b"), end(2, "")),
+			},
+			ListOptions{},
+			[]string{"a", "b"},
+			false,
+		},
 		"refused":    {[]http.HandlerFunc{problem(wire.CodeInvalidRequest)}, ListOptions{}, nil, true},
 		"bad bound":  {[]http.HandlerFunc{hangUp}, ListOptions{Consistency: wire.Bounded}, nil, true},
 		"never ends": {[]http.HandlerFunc{lines(true, entry("a"))}, ListOptions{}, []string{"a"}, true},
@@ -85,7 +127,12 @@ func TestListContinuesAfterPagesAndErrors(t *testing.T) {
 
 func TestListQueriesAndBreak(t *testing.T) {
 	c, s := serve(t, nil, lines(false, entry("a"), end(1, "c&1")), lines(true, entry("b"), entry("c")))
-	for item, err := range c.List(testContext(t), ListOptions{Prefix: "é/", PageSize: 1, Consistency: wire.Bounded, MaxStale: time.Second}) {
+	for item, err := range c.List(testContext(t), ListOptions{
+		Prefix:      "é/",
+		PageSize:    1,
+		Consistency: wire.Bounded,
+		MaxStale:    time.Second,
+	}) {
 		if err != nil || item.Key == "c" {
 			t.Fatal(item, err)
 		}
@@ -125,10 +172,12 @@ func TestBatchOutcomes(t *testing.T) {
 	plain := []wire.BatchOperation{putOf("a", ""), putOf("b", "2"), {Op: "get", Key: []byte("c")}}
 	twice := []wire.BatchOperation{putOf("a", "1"), putOf("a", "2"), {Op: "get", Key: []byte("c")}}
 	reads := slices.Repeat([]wire.BatchOperation{{Op: "get", Key: []byte("c")}}, 3)
-	all := lines(false, result(0, wire.Applied, ""), result(1, wire.Applied, ""), result(2, wire.Applied, ""), end(3, ""))
+	all := lines(false, result(0, wire.Applied, ""), result(1, wire.Applied, ""),
+		result(2, wire.Applied, ""), end(3, ""))
 	cutAfter := func(r ...any) http.HandlerFunc { return lines(true, r...) }
 	refused := func(code wire.Code) http.HandlerFunc {
-		return lines(false, result(0, wire.NotApplied, code), result(1, wire.Applied, ""), result(2, wire.Applied, ""), end(3, ""))
+		return lines(false, result(0, wire.NotApplied, code), result(1, wire.Applied, ""),
+			result(2, wire.Applied, ""), end(3, ""))
 	}
 	const a, n, u = wire.Applied, wire.NotApplied, wire.Unknown
 	tests := map[string]struct {
@@ -138,21 +187,59 @@ func TestBatchOutcomes(t *testing.T) {
 		requests   int
 		fails      bool
 	}{
-		"done":                         {plain, []http.HandlerFunc{all}, []wire.Outcome{a, a, a}, 1, false},
-		"refused, then done":           {plain, []http.HandlerFunc{retrySoon(wire.CodeOverloaded), all}, []wire.Outcome{a, a, a}, 2, false},
-		"one refused":                  {plain, []http.HandlerFunc{refused(wire.CodeDiskFull)}, []wire.Outcome{n, a, a}, 1, false},
-		"plain hung up":                {plain, []http.HandlerFunc{hangUp, all}, []wire.Outcome{u, u, n}, 1, true},
-		"key twice hung up":            {twice, []http.HandlerFunc{hangUp, all}, []wire.Outcome{u, u, n}, 1, true},
-		"plain cut":                    {plain, []http.HandlerFunc{cutAfter(result(0, a, "")), all}, []wire.Outcome{a, u, n}, 1, true},
-		"result missing":               {plain, []http.HandlerFunc{lines(false, result(0, a, ""), end(1, ""))}, []wire.Outcome{a, u, n}, 1, true},
-		"keyed hung up, then done":     {keyed, []http.HandlerFunc{hangUp, all}, []wire.Outcome{a, a, a}, 2, false},
-		"keyed hung up, then no space": {keyed, []http.HandlerFunc{hangUp, refused(wire.CodeOverloaded)}, []wire.Outcome{u, a, a}, 2, false},
-		"keyed hung up, then 412":      {keyed, []http.HandlerFunc{hangUp, refused(wire.CodePreconditionFailed)}, []wire.Outcome{n, a, a}, 2, false},
-		"applied stays applied":        {keyed, []http.HandlerFunc{cutAfter(result(0, a, "")), refused(wire.CodeOverloaded)}, []wire.Outcome{a, a, a}, 2, false},
-		"refusal before the cut":       {keyed, []http.HandlerFunc{cutAfter(result(0, n, wire.CodeOverloaded)), refused(wire.CodeOverloaded)}, []wire.Outcome{n, a, a}, 2, false},
-		"refusal, cut, then a hang-up": {keyed, []http.HandlerFunc{cutAfter(result(0, n, wire.CodeOverloaded)), hangUp, problem(wire.CodeInvalidRequest)}, []wire.Outcome{u, u, n}, 3, true},
-		"reads, cut twice":             {reads, []http.HandlerFunc{cutAfter(result(0, a, ""), result(1, a, "")), cutAfter(result(0, a, "")), problem(wire.CodeInvalidRequest)}, []wire.Outcome{a, n, n}, 3, true},
-		"too large":                    {plain, []http.HandlerFunc{problem(wire.CodeValueTooLarge)}, []wire.Outcome{n, n, n}, 1, true},
+		"done": {plain, []http.HandlerFunc{all}, []wire.Outcome{a, a, a}, 1, false},
+		"refused, then done": {
+			plain, []http.HandlerFunc{retrySoon(wire.CodeOverloaded), all}, []wire.Outcome{a, a, a}, 2, false,
+		},
+		"one refused":       {plain, []http.HandlerFunc{refused(wire.CodeDiskFull)}, []wire.Outcome{n, a, a}, 1, false},
+		"plain hung up":     {plain, []http.HandlerFunc{hangUp, all}, []wire.Outcome{u, u, n}, 1, true},
+		"key twice hung up": {twice, []http.HandlerFunc{hangUp, all}, []wire.Outcome{u, u, n}, 1, true},
+		"plain cut": {
+			plain, []http.HandlerFunc{cutAfter(result(0, a, "")), all}, []wire.Outcome{a, u, n}, 1, true,
+		},
+		"result missing": {
+			plain, []http.HandlerFunc{lines(false, result(0, a, ""), end(1, ""))}, []wire.Outcome{a, u, n}, 1, true,
+		},
+		"keyed hung up, then done": {keyed, []http.HandlerFunc{hangUp, all}, []wire.Outcome{a, a, a}, 2, false},
+		"keyed hung up, then no space": {
+			keyed, []http.HandlerFunc{hangUp, refused(wire.CodeOverloaded)}, []wire.Outcome{u, a, a}, 2, false,
+		},
+		"keyed hung up, then 412": {
+			keyed, []http.HandlerFunc{hangUp, refused(wire.CodePreconditionFailed)}, []wire.Outcome{n, a, a}, 2, false,
+		},
+		"applied stays applied": {
+			keyed,
+			[]http.HandlerFunc{cutAfter(result(0, a, "")), refused(wire.CodeOverloaded)},
+			[]wire.Outcome{a, a, a},
+			2,
+			false,
+		},
+		"refusal before the cut": {
+			keyed,
+			[]http.HandlerFunc{cutAfter(result(0, n, wire.CodeOverloaded)), refused(wire.CodeOverloaded)},
+			[]wire.Outcome{n, a, a},
+			2,
+			false,
+		},
+		"refusal, cut, then a hang-up": {
+			keyed,
+			[]http.HandlerFunc{cutAfter(result(0, n, wire.CodeOverloaded)), hangUp, problem(wire.CodeInvalidRequest)},
+			[]wire.Outcome{u, u, n},
+			3,
+			true,
+		},
+		"reads, cut twice": {
+			reads,
+			[]http.HandlerFunc{
+				cutAfter(result(0, a, ""), result(1, a, "")),
+				cutAfter(result(0, a, "")),
+				problem(wire.CodeInvalidRequest),
+			},
+			[]wire.Outcome{a, n, n},
+			3,
+			true,
+		},
+		"too large": {plain, []http.HandlerFunc{problem(wire.CodeValueTooLarge)}, []wire.Outcome{n, n, n}, 1, true},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -163,8 +250,10 @@ func TestBatchOutcomes(t *testing.T) {
 			for _, r := range results {
 				outcomes = append(outcomes, r.Outcome)
 			}
-			if !slices.Equal(outcomes, test.outcomes) || (err != nil) != test.fails || len(s.requests()) != test.requests {
-				t.Fatalf("outcomes %q after %d requests, want %q after %d; %v", outcomes, len(s.requests()), test.outcomes, test.requests, err)
+			if !slices.Equal(outcomes, test.outcomes) || (err != nil) != test.fails ||
+				len(s.requests()) != test.requests {
+				t.Fatalf("outcomes %q after %d requests, want %q after %d; %v",
+					outcomes, len(s.requests()), test.outcomes, test.requests, err)
 			}
 		})
 	}
@@ -172,7 +261,8 @@ func TestBatchOutcomes(t *testing.T) {
 
 func TestTooLargeBatchIsRefused(t *testing.T) {
 	c, s := serve(t, nil, hangUp)
-	if _, err := c.Batch(testContext(t), make([]wire.BatchOperation, wire.MaxBatchOperations+1)); !errors.Is(err, ErrTooLarge) {
+	_, err := c.Batch(testContext(t), make([]wire.BatchOperation, wire.MaxBatchOperations+1))
+	if !errors.Is(err, ErrTooLarge) {
 		t.Error(err)
 	}
 	big := wire.BatchOperation{Op: "put", Key: []byte("k"), Value: []byte(strings.Repeat("v", wire.MaxBatchBytes))}

@@ -24,7 +24,9 @@ const transactionOperation = "transaction"
 // outcome if its reply is lost. With an idempotency key, which Config.AutoIdempotency also
 // provides, the client retries and the transaction is executed at most once. The reply to such a
 // retry contains no results; see wire.TransactionReply.Replayed.
-func (c *Client) Transact(ctx context.Context, transaction wire.TransactionRequest, list ...Option) (wire.TransactionReply, error) {
+func (c *Client) Transact(
+	ctx context.Context, transaction wire.TransactionRequest, list ...Option,
+) (wire.TransactionReply, error) {
 	const name = transactionOperation
 	o := c.optionsOf(list)
 	if e := o.checkIdempotencyKey(name, ""); e != nil {
@@ -35,7 +37,8 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 	}
 	// A read-only transaction is safe to retry without an idempotency key. It gets no automatic
 	// one, because a replayed reply would lack the results.
-	onlyReads := !slices.ContainsFunc(slices.Concat(transaction.Then, transaction.Else), func(o wire.BatchOperation) bool { return o.Op != "get" })
+	onlyReads := !slices.ContainsFunc(slices.Concat(transaction.Then, transaction.Else),
+		func(o wire.BatchOperation) bool { return o.Op != "get" })
 	if o.idempotencyKey == "" && c.config.AutoIdempotency && !onlyReads {
 		Once()(&o)
 	}
@@ -43,15 +46,29 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 	if err != nil {
 		return wire.TransactionReply{}, refuse(name, "", wire.CodeInvalidRequest, err.Error())
 	}
-	r := &request{operation: name, method: http.MethodPost, path: "/v1/txn", header: [][2]string{{"Content-Type", "application/json"}},
-		body: body, write: true, idempotencyKey: o.idempotencyKey, repeatable: onlyReads || o.idempotencyKey != ""}
+	r := &request{
+		operation:      name,
+		method:         http.MethodPost,
+		path:           "/v1/txn",
+		header:         [][2]string{{"Content-Type", "application/json"}},
+		body:           body,
+		write:          true,
+		idempotencyKey: o.idempotencyKey,
+		repeatable:     onlyReads || o.idempotencyKey != "",
+	}
 	answer, failure := c.do(ctx, r)
 	if failure != nil {
 		return wire.TransactionReply{}, o.withEarlierCalls(failure)
 	}
 	var reply wire.TransactionReply
 	if err := json.Unmarshal(answer.body, &reply); err != nil {
-		return reply, &Error{Operation: name, Outcome: wire.Unknown, Status: answer.status, Detail: "the reply is not understood", Err: fmt.Errorf("reply: %w", err)}
+		return reply, &Error{
+			Operation: name,
+			Outcome:   wire.Unknown,
+			Status:    answer.status,
+			Detail:    "the reply is not understood",
+			Err:       fmt.Errorf("reply: %w", err),
+		}
 	}
 	return reply, nil
 }

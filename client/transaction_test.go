@@ -19,16 +19,27 @@ func TestTransactionAfterLostReply(t *testing.T) {
 		repeated  bool
 		hasKey    bool
 	}{
-		"reads":                {true, wire.TransactionRequest{Then: []wire.BatchOperation{get}}, true, false},
-		"reads, no keys":       {false, wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{get}}, true, false},
-		"writes":               {true, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, true, true},
-		"writes in one of two": {true, wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{put}}, true, true},
-		"writes, no keys":      {false, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, false, false},
+		"reads": {true, wire.TransactionRequest{Then: []wire.BatchOperation{get}}, true, false},
+		"reads, no keys": {
+			false,
+			wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{get}},
+			true,
+			false,
+		},
+		"writes": {true, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, true, true},
+		"writes in one of two": {
+			true,
+			wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{put}},
+			true,
+			true,
+		},
+		"writes, no keys": {false, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, s := serve(t, func(c *Config) { c.AutoIdempotency = test.automatic }, hangUp, value(`{"succeeded":true,"results":[]}`))
+			c, s := serve(t, func(c *Config) { c.AutoIdempotency = test.automatic }, hangUp,
+				value(`{"succeeded":true,"results":[]}`))
 			reply, err := c.Transact(testContext(t), test.request)
-			if test.repeated != reply.Succeeded || !test.repeated && !errors.Is(err, ErrUnknownOutcome) {
+			if test.repeated != reply.Succeeded || (!test.repeated && !errors.Is(err, ErrUnknownOutcome)) {
 				t.Errorf("%+v, %v", reply, err)
 			}
 			for _, r := range s.requests() {
@@ -44,7 +55,9 @@ func TestTransactionAfterLostReply(t *testing.T) {
 // the first attempt may still be executed.
 func TestTransactionRefusedAfterLostReply(t *testing.T) {
 	c, _ := serve(t, nil, hangUp, problem(wire.CodeNotANumber))
-	_, err := c.Transact(testContext(t), wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "increment", Key: []byte("a"), By: 1}}}, IdempotencyKey("k"))
+	_, err := c.Transact(testContext(t), wire.TransactionRequest{
+		Then: []wire.BatchOperation{{Op: "increment", Key: []byte("a"), By: 1}},
+	}, IdempotencyKey("k"))
 	if !errors.Is(err, ErrUnknownOutcome) {
 		t.Errorf("%v, want an unknown outcome", err)
 	}

@@ -39,10 +39,12 @@ func TestOperationEndsEarlyWithoutListener(t *testing.T) {
 		want   int
 	}{
 		// both endpoints
-		"refused":               {func(int) error { return syscall.ECONNREFUSED }, time.Nanosecond, 2},
-		"no such name":          {func(int) error { return unknownName }, time.Nanosecond, 2},
-		"silent":                {func(int) error { return syscall.ETIMEDOUT }, time.Nanosecond, 9},
-		"one of two is silent":  {func(n int) error { return []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH}[n%2] }, time.Nanosecond, 9},
+		"refused":      {func(int) error { return syscall.ECONNREFUSED }, time.Nanosecond, 2},
+		"no such name": {func(int) error { return unknownName }, time.Nanosecond, 2},
+		"silent":       {func(int) error { return syscall.ETIMEDOUT }, time.Nanosecond, 9},
+		"one of two is silent": {
+			func(n int) error { return []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH}[n%2] }, time.Nanosecond, 9,
+		},
 		"repeated like any":     {func(int) error { return syscall.ECONNREFUSED }, 0, 9},
 		"within the bound, too": {func(int) error { return syscall.ECONNREFUSED }, time.Hour, 9},
 	} {
@@ -53,7 +55,8 @@ func TestOperationEndsEarlyWithoutListener(t *testing.T) {
 			config.Dial, config.Retry.UnreachableTimeout, config.Retry.MaxAttempts = dial, test.bound, 9
 		}, "http://a:1", "http://b:1")
 		_, err := c.Put(t.Context(), "k", nil)
-		if attempts := err.(*Error).Attempts; attempts != test.want || !errors.Is(err, ErrNotApplied) || !errors.Is(err, ErrUnavailable) {
+		attempts := err.(*Error).Attempts
+		if attempts != test.want || !errors.Is(err, ErrNotApplied) || !errors.Is(err, ErrUnavailable) {
 			t.Errorf("%s: %d attempts, want %d: %v", name, attempts, test.want, err)
 		}
 	}
@@ -92,7 +95,10 @@ func TestRestartingNodeIsRetried(t *testing.T) {
 		}
 		return syscall.ECONNREFUSED
 	})
-	c, _ := serve(t, func(config *Config) { config.Dial, config.Retry.UnreachableTimeout = dial, time.Nanosecond }, busy, done(http.StatusOK))
+	c, _ := serve(t, func(config *Config) {
+		config.Dial = dial
+		config.Retry.UnreachableTimeout = time.Nanosecond
+	}, busy, done(http.StatusOK))
 	if _, err := c.Put(t.Context(), "k", nil); err != nil || *count != 5 {
 		t.Errorf("%d connections: %v", *count, err)
 	}
@@ -108,7 +114,8 @@ func TestErrorNamesTheIdempotencyKey(t *testing.T) {
 		var failure *Error
 		requests := s.requests()
 		sent := requests[len(requests)-1].header.Get(wire.HeaderIdempotencyKey)
-		if !errors.As(err, &failure) || failure.Outcome != wire.Unknown || sent == "" || failure.IdempotencyKey != sent || given != "" && sent != given {
+		if !errors.As(err, &failure) || failure.Outcome != wire.Unknown || sent == "" ||
+			failure.IdempotencyKey != sent || (given != "" && sent != given) {
 			t.Error(fmt.Sprintf("given %q, sent %q:", given, sent), err)
 		}
 	}

@@ -53,14 +53,16 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 		query := url.Values{}
 		switch {
 		case hasControl(o.After):
-			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest, "After has a line break or another control character: give Event.ID as it is"))
+			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest,
+				"After has a line break or another control character: give Event.ID as it is"))
 			return
 		case o.Key != "" && o.Prefix == "" && !o.AllKeys:
 			query.Set("key", o.Key)
 		case o.Key == "" && o.AllKeys == (o.Prefix == ""):
 			query.Set("prefix", o.Prefix)
 		default:
-			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest, "say what to watch: one of Key, Prefix and AllKeys"))
+			yield(Event{},
+				refuse("watch", "", wire.CodeInvalidRequest, "say what to watch: one of Key, Prefix and AllKeys"))
 			return
 		}
 		if o.FromNow {
@@ -69,11 +71,26 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 		if o.Previous {
 			query.Set("previous", "true")
 		}
-		r := &request{operation: "watch", key: o.Key + o.Prefix, method: http.MethodGet, path: wire.PathWatch, query: query.Encode(), longReply: true}
+		r := &request{
+			operation: "watch",
+			key:       o.Key + o.Prefix,
+			method:    http.MethodGet,
+			path:      wire.PathWatch,
+			query:     query.Encode(),
+			longReply: true,
+		}
 		r.consume = func(response *http.Response, silence *watchdog.Watchdog) error {
 			err := w.read(response, silence)
-			if w.told && w.after == "" && !w.stopped { // there is no position to resume from, and a restart would miss the deletion of a key that was already yielded
-				w.failed = &Error{Operation: "watch", Outcome: wire.NotApplied, Code: wire.CodeWatchGap, Detail: "the connection broke before all present keys had arrived: begin anew", Err: err}
+			// there is no position to resume from, and a restart would miss the deletion of a key
+			// that was already yielded
+			if w.told && w.after == "" && !w.stopped {
+				w.failed = &Error{
+					Operation: "watch",
+					Outcome:   wire.NotApplied,
+					Code:      wire.CodeWatchGap,
+					Detail:    "the connection broke before all present keys had arrived: begin anew",
+					Err:       err,
+				}
 				return nil
 			}
 			r.header = [][2]string{{"Last-Event-ID", w.after}}
@@ -87,7 +104,8 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 				yield(Event{}, failure)
 				return
 			}
-			if w.broke && ctx.Err() == nil { // switch endpoints, because a node that has fallen silent would cost another timeout
+			// switch endpoints, because a node that has fallen silent would cost another timeout
+			if w.broke && ctx.Err() == nil {
 				c.routes.avoid(c.routes.endpoints[c.routes.preferred.Load()])
 			}
 			c.pauseIfRefused(ctx, &w)
@@ -177,7 +195,14 @@ func (w *watcher) take(kind string, data []byte) (more bool, err error) {
 			return false, fmt.Errorf("end of a watch: %w", err)
 		}
 		if problem.Code == wire.CodeWatchGap {
-			w.failed = &Error{Operation: "watch", Outcome: problem.Outcome, Code: problem.Code, Status: problem.Status, Detail: problem.Detail, Problem: &problem}
+			w.failed = &Error{
+				Operation: "watch",
+				Outcome:   problem.Outcome,
+				Code:      problem.Code,
+				Status:    problem.Status,
+				Detail:    problem.Detail,
+				Problem:   &problem,
+			}
 		} else {
 			w.refused = !w.ready
 		}
@@ -188,8 +213,12 @@ func (w *watcher) take(kind string, data []byte) (more bool, err error) {
 	if err := json.Unmarshal(data, &event); err != nil {
 		return false, fmt.Errorf("event of a watch: %w", err)
 	}
-	told := Event{Kind: kind, ID: w.after, Item: Item{Key: string(event.Key), Value: event.Value, Revision: event.Revision,
-		ExpiresIn: wire.TimeLeft(event.TTL, event.ExpiresAt), ExpiresAt: event.ExpiresAt}}
+	told := Event{
+		Kind: kind,
+		ID:   w.after,
+		Item: Item{Key: string(event.Key), Value: event.Value, Revision: event.Revision,
+			ExpiresIn: wire.TimeLeft(event.TTL, event.ExpiresAt), ExpiresAt: event.ExpiresAt},
+	}
 	if event.Previous != nil {
 		told.Previous = &Item{Value: event.Previous.Value, Revision: event.Previous.Revision}
 	}

@@ -18,7 +18,8 @@ import (
 // TestWatchCutInPresentState: the key that was yielded may be gone by the time of a new connection,
 // which would not tell. So the watch ends.
 func TestWatchCutInPresentState(t *testing.T) {
-	const put, ready = "event: put\ndata: {\"key\":\"a\",\"value\":\"1\",\"revision\":7,\"ttl_ms\":250}\n\n", "event: ready\nid: x\ndata: {}\n\n"
+	const put, ready = "event: put\ndata: {\"key\":\"a\",\"value\":\"1\",\"revision\":7,\"ttl_ms\":250}\n\n",
+		"event: ready\nid: x\ndata: {}\n\n"
 	tests := map[string]struct {
 		steps []http.HandlerFunc
 		want  error // after the put, and a ready if there is one
@@ -36,14 +37,16 @@ func TestWatchCutInPresentState(t *testing.T) {
 					break
 				}
 				kinds = append(kinds, event.Kind)
-				if event.Kind == wire.EventPut && (event.Item.ExpiresIn != 250*time.Millisecond || event.Item.Revision != 7) {
+				if event.Kind == wire.EventPut &&
+					(event.Item.ExpiresIn != 250*time.Millisecond || event.Item.Revision != 7) {
 					t.Errorf("%+v", event.Item)
 				}
 			}
 			if !errors.Is(failure, test.want) || len(kinds) == 0 || kinds[0] != wire.EventPut {
 				t.Errorf("after %q: %v", kinds, failure)
 			}
-			if last := s.requests()[len(s.requests())-1]; name == "after ready" && last.header.Get("Last-Event-ID") != "x" {
+			last := s.requests()[len(s.requests())-1]
+			if name == "after ready" && last.header.Get("Last-Event-ID") != "x" {
 				t.Errorf("it goes on after %q", last.header.Get("Last-Event-ID"))
 			}
 		})

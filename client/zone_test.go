@@ -17,9 +17,16 @@ func TestReadsGoToTheOwnZoneFirst(t *testing.T) {
 		c := connect(t, func(c *Config) { c.DirectRouting, c.Zone = true, "near" }, "http://front:1")
 		at := func(name string) wire.Member { return wire.Member{ID: name, APIAddress: name + ":1"} }
 		c.routes.table.Store(&wire.Table{
-			SlotFunction: "last-byte", Slots: make([]wire.Shard, 256),
-			Shards: map[wire.Shard][]wire.Member{0: {at("n1"), at("n2")}}, ReadReplicas: map[wire.Shard][]wire.Member{0: {at("r1"), at("r2")}},
-			Nodes: []wire.Node{{Name: "n1", Zone: "far"}, {Name: "n2", Zone: "near"}, {Name: "r1", Zone: "near"}, {Name: "r2", Zone: "far"}},
+			SlotFunction: "last-byte",
+			Slots:        make([]wire.Shard, 256),
+			Shards:       map[wire.Shard][]wire.Member{0: {at("n1"), at("n2")}},
+			ReadReplicas: map[wire.Shard][]wire.Member{0: {at("r1"), at("r2")}},
+			Nodes: []wire.Node{
+				{Name: "n1", Zone: "far"},
+				{Name: "n2", Zone: "near"},
+				{Name: "r1", Zone: "near"},
+				{Name: "r2", Zone: "far"},
+			},
 		})
 		expect := func(write bool, want string) {
 			t.Helper()

@@ -67,12 +67,19 @@ func Start(ctx context.Context, config Config) (*Node, error) {
 
 func (n *Node) start(ctx context.Context, config Config) (err error) {
 	server := node.Config{
-		Cluster: "kvorum", Node: "embedded", ShardCount: 3, Listen: cmp.Or(config.Listen, freePort), PeerListen: freePort,
-		DataDir: config.DataDir, MemoryQuota: config.MemoryQuota, Logger: config.Logger,
-		DrainTime: time.Nanosecond, // there is no load balancer that needs time to notice the shutdown
+		Cluster:     "kvorum",
+		Node:        "embedded",
+		ShardCount:  3,
+		Listen:      cmp.Or(config.Listen, freePort),
+		PeerListen:  freePort,
+		DataDir:     config.DataDir,
+		MemoryQuota: config.MemoryQuota,
+		Logger:      config.Logger,
+		DrainTime:   time.Nanosecond, // there is no load balancer that needs time to notice the shutdown
 	}
 	if !client.IsProtected("http://" + server.Listen) {
-		return fmt.Errorf("Config.Listen is %q: give a loopback address such as 127.0.0.1:8080; for other machines run 'kvorum serve'", config.Listen)
+		return fmt.Errorf("Config.Listen is %q: give a loopback address such as 127.0.0.1:8080; "+
+			"for other machines run 'kvorum serve'", config.Listen)
 	}
 	var token string
 	if config.Listen == "" {
@@ -88,7 +95,13 @@ func (n *Node) start(ctx context.Context, config Config) (err error) {
 	if n.node, err = node.Open(ctx, server); err != nil {
 		return err
 	}
-	if n.client, err = client.New(client.Config{Endpoints: []string{n.URL()}, Token: token, Dial: n.dial, AutoIdempotency: true}); err != nil {
+	n.client, err = client.New(client.Config{
+		Endpoints:       []string{n.URL()},
+		Token:           token,
+		Dial:            n.dial,
+		AutoIdempotency: true,
+	})
+	if err != nil {
 		return err
 	}
 	return n.node.AwaitReady(ctx)

@@ -86,7 +86,8 @@ func TestCallsAndWatchesEndAfterClose(t *testing.T) {
 	}
 	_, err := n.Client().Put(ctx, "a", nil)
 	var e *client.Error
-	if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e, client.ErrClosed) || !errors.Is(e, client.ErrNotApplied) {
+	if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e, client.ErrClosed) ||
+		!errors.Is(e, client.ErrNotApplied) {
 		t.Errorf("put: got %v", err)
 	}
 }

@@ -16,7 +16,11 @@ type nodeError struct{ cause error }
 func (e nodeError) Unwrap() error { return e.cause }
 
 func (e nodeError) Error() string {
-	fieldOfFlag := map[string]string{"--data": "Config.DataDir", "--listen": "Config.Listen", "--memory-quota": "Config.MemoryQuota"}
+	fieldOfFlag := map[string]string{
+		"--data":         "Config.DataDir",
+		"--listen":       "Config.Listen",
+		"--memory-quota": "Config.MemoryQuota",
+	}
 	return "embedded kvorum: " + commandOrFlag.ReplaceAllStringFunc(e.cause.Error(), func(match string) string {
 		return cmp.Or(fieldOfFlag[match], match)
 	})

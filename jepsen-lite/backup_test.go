@@ -39,8 +39,15 @@ func TestBackupIsOneMomentOfTheHistory(t *testing.T) {
 		check(t, <-killed)
 		check(t, c.Start(ctx))
 		shards := 1 + int(shard)*2
-		backups = append(backups, lin.Operation{Kind: lin.List, Client: 2 * workers, Call: call, Return: back, Outcome: lin.Applied, Output: lin.Output{Result: lin.OK},
-			Listing: &lin.Listing{Snapshot: true, Items: restoredItems(ctx, t, file, shards)}})
+		backups = append(backups, lin.Operation{
+			Kind:    lin.List,
+			Client:  2 * workers,
+			Call:    call,
+			Return:  back,
+			Outcome: lin.Applied,
+			Output:  lin.Output{Result: lin.OK},
+			Listing: &lin.Listing{Snapshot: true, Items: restoredItems(ctx, t, file, shards)},
+		})
 	}
 	h.finish(ctx, t, c, backups...)
 }

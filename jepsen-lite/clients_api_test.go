@@ -72,15 +72,19 @@ func clientBytes(t clientTest) {
 	for b := range 256 {
 		everyByte = append(everyByte, byte(b))
 	}
-	for _, text := range []string{string(everyByte), "é/../a b+%41?#&/increment", "\ufeff\u0085\u2028😀\"revision\":1\n"} {
+	for _, text := range []string{
+		string(everyByte), "é/../a b+%41?#&/increment", "\ufeff\u0085\u2028😀\"revision\":1\n",
+	} {
 		key, value := fmt.Sprintf("0x%x", kv.prefix+text), fmt.Sprintf("0x%x", text)
 		item := key + "=" + value + "@" + kv.want(fmt.Sprintf("put %q, %q", key, value), "%")
-		if stored, err := t.cluster.goClient.Get(t.Context(), kv.prefix+text); err != nil || string(stored.Value) != text {
+		stored, err := t.cluster.goClient.Get(t.Context(), kv.prefix+text)
+		if err != nil || string(stored.Value) != text {
 			t.Errorf("Go reads %q, %v; want %q", stored.Value, err, text)
 		}
 		kv.want(fmt.Sprintf("get %q", key), item)
 		kv.want(fmt.Sprintf("list %q", key), "["+item+"]")
-		kv.want(fmt.Sprintf(`transact {"compare":[{"key":%q,"value":%q}],"then":[{"op":"get","key":%[1]q}]}`, key, value), "true ["+item+"]")
+		kv.want(fmt.Sprintf(`transact {"compare":[{"key":%q,"value":%q}],"then":[{"op":"get","key":%[1]q}]}`,
+			key, value), "true ["+item+"]")
 		watch := kv.open(fmt.Sprintf(`watch {"key":%q}`, key))
 		watch.want("next", "put "+item+" #*")
 		watch.want("close", "null")
@@ -105,8 +109,10 @@ func clientNumbers(t clientTest) {
 	kv.want(`increment "~a", {"by":"9223372036854775806n"}`, "9223372036854775806")
 	kv.want(`increment "~a"`, "9223372036854775807")
 	kv.want(`increment "~a"`, "!NotApplied number-out-of-range*")
-	kv.want(`transact {"compare":[{"key":"~a","greater":"9223372036854775806n"}],"then":[{"op":"get","key":"~c"}]}`, "true [null]")
-	kv.want(`transact {"compare":[{"key":"~a","less":"9223372036854775807n"}],"then":[{"op":"get","key":"~c"}]}`, "false []")
+	kv.want(`transact {"compare":[{"key":"~a","greater":"9223372036854775806n"}],"then":[{"op":"get","key":"~c"}]}`,
+		"true [null]")
+	kv.want(`transact {"compare":[{"key":"~a","less":"9223372036854775807n"}],"then":[{"op":"get","key":"~c"}]}`,
+		"false []")
 	kv.want(`increment "~b", {"by":-1,"min":0}`, "!NotApplied number-out-of-range*")
 	kv.want(`increment "~b", {"max":0}`, "!NotApplied number-out-of-range*")
 	kv.want(`increment "~b", {"by":0,"min":0,"max":0,"ttlMs":3600000}`, "0")
@@ -115,7 +121,8 @@ func clientNumbers(t clientTest) {
 	if err != nil || fmt.Sprint(stored.Revision) != revision || stored.Revision < 1<<52 {
 		t.Errorf("revision %s; Go reads %d, %v", revision, stored.Revision, err)
 	}
-	kv.want(`transact {"compare":[{"key":"~b","revision":`+revision+`}],"then":[{"op":"get","key":"~c"}]}`, "true [null]")
+	kv.want(`transact {"compare":[{"key":"~b","revision":`+revision+`}],"then":[{"op":"get","key":"~c"}]}`,
+		"true [null]")
 	if t.driver.name != "python" {
 		kv.want(`increment "~b", {"by":9007199254740993}`, "!RangeError *use a bigint")
 		kv.want(`increment "~b", 5`, "!TypeError *")
@@ -146,21 +153,27 @@ func clientListings(t clientTest) {
 func clientTransactions(t clientTest) {
 	kv := t.connect()
 	// On a slow machine a reply may be lost, and the results with it.
-	kv.await(`transact {"then":[{"op":"put","key":"~a","value":"10"},{"op":"increment","key":"~b","by":0},{"op":"get","key":"~c"}]}`,
+	kv.await(`transact {"then":[{"op":"put","key":"~a","value":"10"},{"op":"increment","key":"~b","by":0},`+
+		`{"op":"get","key":"~c"}]}`,
 		"true [~a=@% ~b=0@% null]")
 	var transfers sync.WaitGroup
 	for range 6 {
 		transfers.Go(func() {
 			if reply := kv.call(`transact {"compare":[{"key":"~a","greater":2}],
-				"then":[{"op":"increment","key":"~a","by":-3},{"op":"increment","key":"~b","by":3}]}`); reply[0] == '!' {
+				"then":[{"op":"increment","key":"~a","by":-3},{"op":"increment","key":"~b","by":3}]}`); reply[0] ==
+				'!' {
 				t.Error(reply)
 			}
 		})
 	}
 	transfers.Wait()
-	kv.want(`transact {"then":[{"op":"increment","key":"~a","by":-3,"min":0},{"op":"delete","key":"~b"}]}`, "!* number-out-of-range*")
-	kv.want(`transact {"compare":[{"key":"~a","absent":true}],"else":[{"op":"get","key":"~a"},{"op":"get","key":"~b"}]}`, "false [~a=1@% ~b=9@%]")
-	kv.want(`transact {"compare":[{"key":"~a","present":true}],"then":[{"op":"delete","key":"~a"},{"op":"expiry","key":"~b","ttlMs":3600000}]}`, "true *")
+	kv.want(`transact {"then":[{"op":"increment","key":"~a","by":-3,"min":0},{"op":"delete","key":"~b"}]}`,
+		"!* number-out-of-range*")
+	kv.want(
+		`transact {"compare":[{"key":"~a","absent":true}],"else":[{"op":"get","key":"~a"},{"op":"get","key":"~b"}]}`,
+		"false [~a=1@% ~b=9@%]")
+	kv.want(`transact {"compare":[{"key":"~a","present":true}],"then":[{"op":"delete","key":"~a"},`+
+		`{"op":"expiry","key":"~b","ttlMs":3600000}]}`, "true *")
 	kv.want(`list "~"`, "[~b=9@%+1h]")
 }
 
@@ -176,7 +189,10 @@ func clientRefusals(t clientTest) {
 	kv.want(`get "`+strings.Repeat("k", 1025)+`"`, "!NotApplied key-too-long*")
 	kv.want(`lock "~a", {"ttlMs":15}`, "!*at least*")
 	if t.driver.name != "python" {
-		for _, call := range []string{`expire "~a", 5000`, `expire "~a", "2200-01-01T00:00:00Z"`, `put "~a", "", "2200-01-01T00:00:00Z"`, `list "~", 5`, `lock "~a", 5000`, `transact []`, `watch "~"`} {
+		for _, call := range []string{
+			`expire "~a", 5000`, `expire "~a", "2200-01-01T00:00:00Z"`, `put "~a", "", "2200-01-01T00:00:00Z"`,
+			`list "~", 5`, `lock "~a", 5000`, `transact []`, `watch "~"`,
+		} {
 			kv.want(call, "!TypeError give options as an object*")
 		}
 	}

@@ -156,7 +156,8 @@ func clientFrozenEndpoint(t clientTest) {
 		fmt.Fprint(w, sentPut)
 	}
 	refuse := refuseWith("not-allowed")
-	watch := t.connectWith("", 14*time.Second, t.proxy(freeze, refuse), t.proxy(late, refuse)).open(`watch {"prefix":"~"}`)
+	watch := t.connectWith("", 14*time.Second, t.proxy(freeze, refuse),
+		t.proxy(late, refuse)).open(`watch {"prefix":"~"}`)
 	watch.want("next", "ready #first")
 	watch.want("next", "put *")
 	watch.want("close", "null")
@@ -176,7 +177,8 @@ func clientCutListing(t clientTest) {
 	t.connect().want(`put "~a", "1"`, "%")
 	t.connect(t.proxy(page(""), page(`{"comp`), passOn)).want(`list "~"`, "[~a=1@%]")
 	t.connect(t.proxy(failed, passOn)).want(`list "~", {"snapshot":true}`, "[~a=1@%]")
-	t.connect(t.proxy(page(`{"complete":true,"count":1,"cursor":"c"}`+"\n"))).want(`list "~", {"snapshot":true}`, "!NotApplied *at most 100000*")
+	t.connect(t.proxy(page(`{"complete":true,"count":1,"cursor":"c"}`+"\n"))).want(`list "~", {"snapshot":true}`,
+		"!NotApplied *at most 100000*")
 }
 
 const (

@@ -48,9 +48,17 @@ func TestClients(t *testing.T) {
 		})
 	})
 	runClientTests(t, c, drivers, map[string]func(clientTest){
-		"keys": clientKeys, "bytes": clientBytes, "numbers": clientNumbers, "listings": clientListings,
-		"missing-checks": clientMissingChecks, "transactions": clientTransactions, "refusals": clientRefusals, "watch": clientWatch,
-		"lock": clientLock, "lost-replies": clientLostReplies, "cut-listing": clientCutListing,
+		"keys":           clientKeys,
+		"bytes":          clientBytes,
+		"numbers":        clientNumbers,
+		"listings":       clientListings,
+		"missing-checks": clientMissingChecks,
+		"transactions":   clientTransactions,
+		"refusals":       clientRefusals,
+		"watch":          clientWatch,
+		"lock":           clientLock,
+		"lost-replies":   clientLostReplies,
+		"cut-listing":    clientCutListing,
 	})
 	// These have timeouts of a few seconds, so they do not compete with the others for the CPU.
 	timed := map[string]func(clientTest){
@@ -87,7 +95,12 @@ type securedCluster struct {
 func startSecuredCluster(t *testing.T, flags ...string) securedCluster {
 	c := newClusterWith(t, cluster.Options{TLS: true, Flags: flags})
 	check(t, c.Start(within(t, time.Minute)))
-	goClient, err := client.New(client.Config{Endpoints: c.Endpoints(), Token: c.Token(), TLS: c.TLS(), AutoIdempotency: true})
+	goClient, err := client.New(client.Config{
+		Endpoints:       c.Endpoints(),
+		Token:           c.Token(),
+		TLS:             c.TLS(),
+		AutoIdempotency: true,
+	})
 	check(t, err)
 	t.Cleanup(func() { goClient.Close() })
 	return securedCluster{c, goClient}
@@ -132,7 +145,8 @@ func (t clientTest) connectWith(token string, timeout time.Duration, endpoints .
 		t.driver.allow(endpoint)
 	}
 	root := remote{t: t.T, driver: t.driver, prefix: t.Name() + ":"}
-	return root.open(fmt.Sprintf(`new %q, {"token":%q,"timeoutMs":%d}`, strings.Join(endpoints, ","), token, timeout.Milliseconds()))
+	return root.open(fmt.Sprintf(`new %q, {"token":%q,"timeoutMs":%d}`,
+		strings.Join(endpoints, ","), token, timeout.Milliseconds()))
 }
 
 // await repeats a call until its reply matches.
@@ -149,7 +163,8 @@ func (r remote) await(call, pattern string) {
 // installedExamplesRun installs each client from a copy of its directory, without a registry. It
 // runs its example and the first program of its README.
 func installedExamplesRun(t *testing.T, c securedCluster) {
-	const want = "tea: ordered\nmilk: ordered\ncake: only two orders a minute\njam: sign in first\nnew report: milk, tea\n" +
+	const want = "tea: ordered\nmilk: ordered\ncake: only two orders a minute\njam: sign in first\n" +
+		"new report: milk, tea\n" +
 		"user:a eve\ntrue\n"
 	token, err := c.goClient.CreateToken(t.Context(), "shop", wire.Permissions{Write: []string{"shop:"}})
 	check(t, err)
@@ -158,7 +173,8 @@ func installedExamplesRun(t *testing.T, c securedCluster) {
 		passOn(w, r, node)
 	})
 	for language, script := range map[string]string{
-		"python": debianPython + ` -m pip install -qq --no-index --no-deps --no-build-isolation --no-cache-dir --target . ./source
+		"python": debianPython +
+			` -m pip install -qq --no-index --no-deps --no-build-isolation --no-cache-dir --target . ./source
 			test -f kvorum/py.typed; cp source/example.py .; rm -r source
 			` + debianPython + ` example.py; ` + debianPython + ` -`,
 		"js": `npm install --silent --offline --no-audit --install-links --cache cache --prefix . ./source

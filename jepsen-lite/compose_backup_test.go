@@ -40,7 +40,8 @@ func (d *deployment) restored(ctx context.Context, t *testing.T, b timedBackup, 
 		_, err := get(ctx, endpoint+"/v1/health/ready")
 		return err
 	}))
-	if _, err := d.Pipe(ctx, b.content, "exec", "-i", name, "/kvorum", "restore", "-"); err == nil || !strings.Contains(err.Error(), "set TMPDIR") {
+	if _, err := d.Pipe(ctx, b.content, "exec", "-i", name, "/kvorum", "restore", "-"); err == nil ||
+		!strings.Contains(err.Error(), "set TMPDIR") {
 		t.Errorf("without a directory for temporary files: %v", err)
 	}
 	_, err := d.Pipe(ctx, b.content, "exec", "-i", "--env=TMPDIR=/data", name, "/kvorum", "restore", "-")
@@ -49,8 +50,14 @@ func (d *deployment) restored(ctx context.Context, t *testing.T, b timedBackup, 
 	if len(items) == 0 {
 		t.Errorf("no key with the prefix %q was restored", prefix)
 	}
-	return lin.Operation{Kind: lin.List, Call: b.call, Return: b.back, Outcome: lin.Applied, Output: lin.Output{Result: lin.OK},
-		Listing: &lin.Listing{Prefix: prefix, Snapshot: true, Items: items}}
+	return lin.Operation{
+		Kind:    lin.List,
+		Call:    b.call,
+		Return:  b.back,
+		Outcome: lin.Applied,
+		Output:  lin.Output{Result: lin.OK},
+		Listing: &lin.Listing{Prefix: prefix, Snapshot: true, Items: items},
+	}
 }
 
 func listItems(ctx context.Context, t *testing.T, endpoints []string, prefix string) (items []lin.Item) {

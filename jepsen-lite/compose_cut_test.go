@@ -38,8 +38,12 @@ func leaderThatNobodyHears(ctx context.Context, t *testing.T, d *deployment) {
 	next := d.leader(ctx, t, 0, old)
 	_, err = d.kv.Put(ctx, "cut:`", []byte("written by "+next)) // shard 0
 	check(t, err)
-	counts := d.waitCounts(ctx, t, "the others to be heard", watch, func(c dockernet.Count) bool { return c.Passed > 0 })
-	dropped := d.waitCounts(ctx, t, "the leader to have spoken", cut, func(c dockernet.Count) bool { return c.Dropped > 0 })
+	counts := d.waitCounts(ctx, t, "the others to be heard", watch, func(c dockernet.Count) bool {
+		return c.Passed > 0
+	})
+	dropped := d.waitCounts(ctx, t, "the leader to have spoken", cut, func(c dockernet.Count) bool {
+		return c.Dropped > 0
+	})
 	for i, c := range dropped {
 		if c.Passed > 0 {
 			t.Errorf("%d packets passed on %v", c.Passed, cut.Links[i])
@@ -53,10 +57,13 @@ func leaderThatNobodyHears(ctx context.Context, t *testing.T, d *deployment) {
 	}
 	check(t, errors.Join(cut.Heal(ctx), watch.Heal(ctx)))
 	for _, l := range cut.Links {
-		check(t, cluster.WaitFor(ctx, fmt.Sprintf("%s to reach %s", l.From, l.To), func(ctx context.Context) error { return d.reaches(ctx, l.From, l.To) }))
+		check(t, cluster.WaitFor(ctx, fmt.Sprintf("%s to reach %s", l.From, l.To), func(ctx context.Context) error {
+			return d.reaches(ctx, l.From, l.To)
+		}))
 	}
 	d.ready(ctx, t)
-	t.Logf("%s was not heard within %s: dropped and passed %v, of what the others sent %v; %s led", old, took.Round(10*time.Millisecond), dropped, counts, next)
+	t.Logf("%s was not heard within %s: dropped and passed %v, of what the others sent %v; %s led",
+		old, took.Round(10*time.Millisecond), dropped, counts, next)
 	d.sendsSlowly(ctx, t, n, next)
 	check(t, cluster.WaitFor(ctx, "the containers that wrote rules to be gone", func(ctx context.Context) error {
 		left, err := d.Docker(ctx, "ps", "-aq", "--filter", "label="+dockernet.Label+"="+n.Name)
@@ -91,7 +98,9 @@ func (d *deployment) sendsSlowly(ctx context.Context, t *testing.T, n *dockernet
 	d.ready(ctx, t)
 }
 
-func (d *deployment) waitCounts(ctx context.Context, t *testing.T, what string, f *dockernet.Fault, good func(dockernet.Count) bool) (counts []dockernet.Count) {
+func (d *deployment) waitCounts(
+	ctx context.Context, t *testing.T, what string, f *dockernet.Fault, good func(dockernet.Count) bool,
+) (counts []dockernet.Count) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

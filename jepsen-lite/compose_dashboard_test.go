@@ -34,21 +34,27 @@ func dashboardQueriesHaveData(ctx context.Context, t *testing.T, d *deployment) 
 	check(t, err)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	check(t, cluster.WaitFor(ctx, "Prometheus to reach all targets", func(ctx context.Context) error { return d.targetsUp(ctx) }))
+	check(t, cluster.WaitFor(ctx, "Prometheus to reach all targets", func(ctx context.Context) error {
+		return d.targetsUp(ctx)
+	}))
 	// Some series exist only after the first event, such as a forwarded request or a new leader.
 	id, err := d.Container(ctx, "n1")
 	check(t, err)
 	for range 3 {
-		_, err = d.Docker(ctx, "exec", id, "/kvorum", "put", "--endpoint", "http://router:8080", "demo:a", "kept demo:a")
+		_, err = d.Docker(ctx, "exec", id, "/kvorum", "put", "--endpoint", "http://router:8080", "demo:a",
+			"kept demo:a")
 		check(t, err)
 	}
 	_, err = d.kv.TransferLeader(ctx, 0, "")
 	check(t, err)
 	queries := dashboardQueries(t)
 	for _, q := range queries {
-		check(t, cluster.WaitFor(ctx, "an answer to "+q.expression, func(ctx context.Context) error { return d.evaluates(ctx, q) }))
+		check(t, cluster.WaitFor(ctx, "an answer to "+q.expression, func(ctx context.Context) error {
+			return d.evaluates(ctx, q)
+		}))
 	}
-	t.Logf("Prometheus reaches %d targets, and %d expressions of the dashboard give a result", len(d.Services()), len(queries))
+	t.Logf("Prometheus reaches %d targets, and %d expressions of the dashboard give a result",
+		len(d.Services()), len(queries))
 	_, err = d.Observe(ctx, "rm", "-s", "-f", "prometheus")
 	check(t, err)
 }
@@ -101,7 +107,8 @@ func (d *deployment) evaluates(ctx context.Context, q query) error {
 	}
 	for _, label := range q.labels {
 		if reply.Data.Result[0].Metric[label] == "" {
-			return fmt.Errorf("the dashboard writes {{%s}}, and no such label is in %v", label, reply.Data.Result[0].Metric)
+			return fmt.Errorf("the dashboard writes {{%s}}, and no such label is in %v",
+				label, reply.Data.Result[0].Metric)
 		}
 	}
 	return nil

@@ -51,7 +51,8 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 		}
 		return err
 	}))
-	t.Logf("six nodes serve reads of keys, %s after the command that adds three", time.Since(start).Round(100*time.Millisecond))
+	t.Logf("six nodes serve reads of keys, %s after the command that adds three",
+		time.Since(start).Round(100*time.Millisecond))
 	if now, err := d.Worker(ctx); err != nil || now != worker {
 		t.Errorf("HAProxy's worker was process %s and is %s, %v: it was reloaded", worker, now, err)
 	}
@@ -70,8 +71,16 @@ const historyPrefix = "#" // no word and no key of another step has it
 
 // startHistory starts clients that go through HAProxy. The function that it returns stops them,
 // reads all their keys, and checks the history together with one more operation.
-func (d *deployment) startHistory(ctx context.Context, t *testing.T, recorder *trial.Recorder) (checkHistory func(lin.Operation)) {
-	config := workload.Config{Clients: 6, Endpoints: []string{d.URL()}, EndpointsOnly: true, PrefixBytes: 2, Unexpected: func(err error) { t.Error(err) }}
+func (d *deployment) startHistory(
+	ctx context.Context, t *testing.T, recorder *trial.Recorder,
+) (checkHistory func(lin.Operation)) {
+	config := workload.Config{
+		Clients:       6,
+		Endpoints:     []string{d.URL()},
+		EndpointsOnly: true,
+		PrefixBytes:   2,
+		Unexpected:    func(err error) { t.Error(err) },
+	}
 	for last := 'a'; last <= 'x'; last++ {
 		config.Keys = append(config.Keys, fmt.Sprintf("%s%d:%c", historyPrefix, last%4, last))
 	}
@@ -86,13 +95,18 @@ func (d *deployment) startHistory(ctx context.Context, t *testing.T, recorder *t
 	return func(more lin.Operation) {
 		more.Client = 100 // the numbers of the others are lower
 		check(t, stop())
-		check(t, workload.ReadAll(ctx, workload.Config{First: config.Clients, Endpoints: config.Endpoints, Keys: config.Keys}, recorder))
+		check(t, workload.ReadAll(ctx, workload.Config{
+			First:     config.Clients,
+			Endpoints: config.Endpoints,
+			Keys:      config.Keys,
+		}, recorder))
 		operations := recorder.History().Operations
 		inNewShard := func(o lin.Operation) bool { return o.Receipt != nil && o.Receipt.Shard == 3 }
 		if !slices.ContainsFunc(operations, inNewShard) {
 			t.Error("no operation was answered by the new shard")
 		}
-		if report := lin.Check(ctx, append(operations, more), lin.Options{Timeout: time.Minute}); report.Verdict != lin.Linearizable {
+		report := lin.Check(ctx, append(operations, more), lin.Options{Timeout: time.Minute})
+		if report.Verdict != lin.Linearizable {
 			check(t, report.WriteSummary(t.Output()))
 			t.Errorf("verdict %s", report.Verdict)
 		}

@@ -49,7 +49,8 @@ func (d *deployment) writeAfterKill(ctx context.Context, t *testing.T, shard wir
 	status, outcome, node, body := d.plainPut(ctx, t, string(rune('`'+shard)))
 	took := time.Since(start)
 	next := d.leader(ctx, t, shard, leader)
-	t.Logf("shard %d: leader %s killed, a plain PUT: %d %s by %q after %s", shard, leader, status, outcome, node, took.Round(time.Millisecond))
+	t.Logf("shard %d: leader %s killed, a plain PUT: %d %s by %q after %s",
+		shard, leader, status, outcome, node, took.Round(time.Millisecond))
 	switch {
 	case !outcome.Valid():
 		t.Errorf("%d without an outcome: %s", status, body)
@@ -80,9 +81,12 @@ func (d *deployment) term(ctx context.Context, t *testing.T, shard wire.Shard) (
 }
 
 // plainPut sends a single PUT on a new connection.
-func (d *deployment) plainPut(ctx context.Context, t *testing.T, key string) (status int, outcome wire.Outcome, node, body string) {
+func (d *deployment) plainPut(
+	ctx context.Context, t *testing.T, key string,
+) (status int, outcome wire.Outcome, node, body string) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/%s", d.API, key), strings.NewReader("after the kill"))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/%s", d.API, key),
+		strings.NewReader("after the kill"))
 	check(t, err)
 	plain := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 20 * time.Second}
 	response, err := plain.Do(request)
@@ -90,5 +94,6 @@ func (d *deployment) plainPut(ctx context.Context, t *testing.T, key string) (st
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	check(t, err)
-	return response.StatusCode, wire.Outcome(response.Header.Get(wire.HeaderOutcome)), response.Header.Get(wire.HeaderNode), string(text)
+	return response.StatusCode, wire.Outcome(
+		response.Header.Get(wire.HeaderOutcome)), response.Header.Get(wire.HeaderNode), string(text)
 }

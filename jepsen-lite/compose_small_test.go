@@ -65,7 +65,8 @@ func smallContainerIsNotKilled(ctx context.Context, t *testing.T, d *deployment)
 	check(t, err)
 	var now struct{ Running, OOMKilled bool }
 	check(t, json.Unmarshal([]byte(state), &now))
-	t.Logf("%s of memory, %d values of 1 MB within %s: %d stored, %d refused, %d without a reply", smallMemory, smallValues, time.Since(start).Round(100*time.Millisecond), stored.Load(), refused.Load(), lost.Load())
+	t.Logf("%s of memory, %d values of 1 MB within %s: %d stored, %d refused, %d without a reply", smallMemory,
+		smallValues, time.Since(start).Round(100*time.Millisecond), stored.Load(), refused.Load(), lost.Load())
 	if !now.Running || now.OOMKilled || stored.Load() == 0 {
 		t.Errorf("the node did not live: %s", state)
 	}
@@ -77,7 +78,9 @@ func smallContainerIsNotKilled(ctx context.Context, t *testing.T, d *deployment)
 
 // startSingleNode starts a container with a cluster of one node, until the test ends. flags are
 // those of docker run. It does not wait for the node.
-func (d *deployment) startSingleNode(ctx context.Context, t *testing.T, suffix string, flags ...string) (name, endpoint string) {
+func (d *deployment) startSingleNode(
+	ctx context.Context, t *testing.T, suffix string, flags ...string,
+) (name, endpoint string) {
 	name = d.Project + "-" + suffix
 	_, err := d.Docker(ctx, slices.Concat([]string{"run", "-d", "--name", name, "-p", "127.0.0.1::8080"}, flags,
 		[]string{d.Image(), "serve", "--insecure", "--listen=0.0.0.0:8080", "--data=/data"})...)

@@ -86,7 +86,9 @@ func containersAreHardened(ctx context.Context, t *testing.T, d *deployment) {
 			t.Errorf("%s runs as %q", service, c.Config.User)
 		}
 		if !host.ReadonlyRootfs || host.Privileged || len(host.CapAdd) > 0 || !slices.Contains(host.CapDrop, "ALL") ||
-			!slices.ContainsFunc(host.SecurityOpt, func(o string) bool { return strings.HasPrefix(o, "no-new-privileges") }) {
+			!slices.ContainsFunc(host.SecurityOpt, func(o string) bool {
+				return strings.HasPrefix(o, "no-new-privileges")
+			}) {
 			t.Errorf("%s is not hardened: %+v", service, host)
 		}
 		if host.Memory == 0 || host.PidsLimit <= 0 || host.RestartPolicy.Name != "unless-stopped" {
@@ -143,7 +145,8 @@ func allBecomeHealthy(ctx context.Context, t *testing.T, d *deployment) {
 			}
 		}
 	}
-	t.Logf("all %d containers are healthy, the last of them %s after its start", len(d.Services()), slowest.Round(100*time.Millisecond))
+	t.Logf("all %d containers are healthy, the last of them %s after its start",
+		len(d.Services()), slowest.Round(100*time.Millisecond))
 }
 
 // quotaIsBelowTheLimit checks that a node refuses puts, and Go's garbage collector runs more often,
@@ -164,7 +167,8 @@ func quotaIsBelowTheLimit(ctx context.Context, t *testing.T, d *deployment) {
 			}
 		}
 		if limit := float64(c.HostConfig.Memory); quota >= soft || soft >= limit {
-			t.Errorf("%s: memory quota %.0f, limit of Go's memory %.0f, limit of the container %.0f: each should be below the next", service, quota, soft, limit)
+			t.Errorf("%s: memory quota %.0f, limit of Go's memory %.0f, limit of the container %.0f: "+
+				"each should be below the next", service, quota, soft, limit)
 		}
 	}
 }
@@ -220,7 +224,8 @@ func (d *deployment) waitHAProxyInStep(ctx context.Context, t *testing.T, pushes
 		for _, shard := range status.Shards {
 			asked, err := d.askedToWrite(ctx, status.Table, shard.Shard)
 			if err != nil || asked != shard.Leader {
-				return errors.Join(err, fmt.Errorf("shard %d is led by %q, and HAProxy sends its writes to %q", shard.Shard, shard.Leader, asked))
+				return errors.Join(err, fmt.Errorf("shard %d is led by %q, and HAProxy sends its writes to %q",
+					shard.Shard, shard.Leader, asked))
 			}
 		}
 		return nil
@@ -232,7 +237,8 @@ func (d *deployment) waitHAProxyInStep(ctx context.Context, t *testing.T, pushes
 func (d *deployment) askedToWrite(ctx context.Context, table wire.Table, shard wire.Shard) (string, error) {
 	key := "asked" + string(rune('a'+slices.Index(table.Slots['a':], shard)))
 	id := "asked-" + rand.Text()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+d.API+cluster.KeyPath(key), strings.NewReader("v"))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+d.API+cluster.KeyPath(key),
+		strings.NewReader("v"))
 	if err != nil {
 		return "", err
 	}

@@ -41,7 +41,8 @@ func TestCompose(t *testing.T) {
 		t.Parallel()
 	}
 	ctx := within(t, 40*time.Minute) // the complete word list takes 12 minutes on a busy host
-	c, err := cluster.NewCompose(ctx, projectDirectory, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
+	c, err := cluster.NewCompose(ctx, projectDirectory, fmt.Sprintf("kvorum-test-%d", os.Getpid()),
+		cluster.ComposeNodes)
 	check(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -157,7 +158,8 @@ func upFromNothing(ctx context.Context, t *testing.T, d *deployment) {
 	up := time.Since(start)
 	d.administer(ctx, t)
 	d.ready(ctx, t)
-	t.Logf("up -d: %s; from nothing to three ready nodes behind HAProxy: %s", up.Round(100*time.Millisecond), time.Since(start).Round(100*time.Millisecond))
+	t.Logf("up -d: %s; from nothing to three ready nodes behind HAProxy: %s",
+		up.Round(100*time.Millisecond), time.Since(start).Round(100*time.Millisecond))
 	want := []string{"init exited"}
 	for _, service := range d.Services() {
 		want = append(want, service+" running")
@@ -197,7 +199,12 @@ func (d *deployment) administer(ctx context.Context, t *testing.T) {
 		}
 	}
 	var err error
-	d.kv, err = client.New(client.Config{Endpoints: []string{d.URL()}, AutoIdempotency: true, Timeout: time.Minute, AttemptTimeout: 5 * time.Second})
+	d.kv, err = client.New(client.Config{
+		Endpoints:       []string{d.URL()},
+		AutoIdempotency: true,
+		Timeout:         time.Minute,
+		AttemptTimeout:  5 * time.Second,
+	})
 	check(t, err)
 }
 
@@ -215,7 +222,8 @@ func throughHAProxy(ctx context.Context, t *testing.T, d *deployment) {
 			t.Errorf("%q reads %q", key, read.Value)
 		}
 		if written.Receipt.Shard != shard || !slices.Contains(d.Nodes(), written.Receipt.Node) {
-			t.Errorf("%q was written in shard %d by %q, want shard %d", key, written.Receipt.Shard, written.Receipt.Node, shard)
+			t.Errorf("%q was written in shard %d by %q, want shard %d",
+				key, written.Receipt.Shard, written.Receipt.Node, shard)
 		}
 	}
 }
@@ -292,7 +300,8 @@ func readsAreFastAfterWrites(ctx context.Context, t *testing.T, d *deployment) {
 	}
 	slices.Sort(took)
 	median, p99 := took[len(took)/2], took[len(took)*99/100]
-	t.Logf("%d reads, each right after a write of its key: median %s, p99 %s; the goal is a median below %s", len(took), median.Round(10*time.Microsecond), p99.Round(10*time.Microsecond), readGoal)
+	t.Logf("%d reads, each right after a write of its key: median %s, p99 %s; the goal is a median below %s",
+		len(took), median.Round(10*time.Microsecond), p99.Round(10*time.Microsecond), readGoal)
 	if median > readLimit {
 		t.Errorf("the median is %s, want at most %s", median, readLimit)
 	}

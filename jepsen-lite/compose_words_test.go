@@ -36,9 +36,11 @@ func wordsThroughHAProxy(ctx context.Context, t *testing.T, d *deployment) {
 		after, err := im.waitAcked(0)
 		check(t, err)
 		if before == 0 || after == len(words) {
-			t.Fatalf("the kill of %s lies outside of the import: %d and %d of %d acknowledged", leader, before, after, len(words))
+			t.Fatalf("the kill of %s lies outside of the import: %d and %d of %d acknowledged",
+				leader, before, after, len(words))
 		}
-		t.Logf("shard %d: %s killed at acknowledgement %d, %s leads, all ready again at %d", shard, leader, before, next, after)
+		t.Logf("shard %d: %s killed at acknowledgement %d, %s leads, all ready again at %d",
+			shard, leader, before, next, after)
 	}
 	im.allow(len(words))
 	acked, err := im.waitAcked(len(words))

@@ -43,7 +43,8 @@ func makeLeader(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error 
 			return err
 		}
 		path := fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard)
-		reply, err := n.Do(ctx, http.MethodPost, path, []byte(`{"to":"`+n.Name+`"}`), "Content-Type", "application/json")
+		reply, err := n.Do(ctx, http.MethodPost, path, []byte(`{"to":"`+n.Name+`"}`), "Content-Type",
+			"application/json")
 		if err != nil {
 			return err
 		}
@@ -52,10 +53,13 @@ func makeLeader(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error 
 }
 
 // ofEveryShard waits until the condition holds of every shard, one after another.
-func ofEveryShard(ctx context.Context, c *cluster.Cluster, what string, condition func(context.Context, wire.Shard) error) error {
+func ofEveryShard(
+	ctx context.Context, c *cluster.Cluster, what string, condition func(context.Context, wire.Shard) error,
+) error {
 	for shard := range c.Shards() {
 		what := fmt.Sprintf("%s, shard %d", what, shard)
-		if err := cluster.WaitFor(ctx, what, func(ctx context.Context) error { return condition(ctx, shard) }); err != nil {
+		err := cluster.WaitFor(ctx, what, func(ctx context.Context) error { return condition(ctx, shard) })
+		if err != nil {
 			return err
 		}
 	}
@@ -81,7 +85,8 @@ func caughtUp(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error {
 		if err != nil {
 			return err
 		}
-		if got.Disk != "ok" || got.AppliedIndex < want.AppliedIndex || got.AppliedIndex == want.AppliedIndex && got.Digest != want.Digest {
+		if got.Disk != "ok" || got.AppliedIndex < want.AppliedIndex ||
+			(got.AppliedIndex == want.AppliedIndex && got.Digest != want.Digest) {
 			return fmt.Errorf("disk %s, applied %d, digest %s; the leader %s has applied %d, digest %s",
 				got.Disk, got.AppliedIndex, got.Digest, leader.Name, want.AppliedIndex, want.Digest)
 		}
@@ -193,7 +198,8 @@ func staysFull(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster
 		for shard := range c.Shards() {
 			status, err := n.Status(ctx, shard)
 			if err != nil || status.Disk != "full" || status.Ready {
-				t.Errorf("%s says of shard %d disk %q, ready %v, while its disk is full (%v)", n.Name, shard, status.Disk, status.Ready, err)
+				t.Errorf("%s says of shard %d disk %q, ready %v, while its disk is full (%v)",
+					n.Name, shard, status.Disk, status.Ready, err)
 				return nil
 			}
 		}
@@ -230,8 +236,11 @@ func TestLeaderWithStalledDiskIsReplaced(t *testing.T) {
 	check(t, disk.Thaw(ctx))
 	thawed := time.Now()
 	check(t, caughtUp(ctx, c, victim))
-	t.Logf("the leader's disk stood still for %s: another leads after %s, a new write acknowledged after %s; during the stall %d writes acknowledged to those who were there before, reads at the stalled node: %d new, %d refused; recovered %s after the end",
-		thawed.Sub(start).Round(time.Millisecond), elected.Round(time.Millisecond), served.Round(time.Millisecond), acked,
+	t.Logf("the leader's disk stood still for %s: another leads after %s, a new write acknowledged after %s; "+
+		"during the stall %d writes acknowledged to those who were there before, reads at the stalled node: "+
+		"%d new, %d refused; recovered %s after the end",
+		thawed.Sub(start).Round(time.Millisecond), elected.Round(time.Millisecond),
+		served.Round(time.Millisecond), acked,
 		reads.fresh, reads.refused, time.Since(thawed).Round(time.Millisecond))
 	if served >= stall {
 		t.Errorf("a write was acknowledged only after %s: when the stall was over", served)

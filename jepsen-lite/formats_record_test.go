@@ -85,7 +85,9 @@ func (m *fixtureMaker) reshape(c *cluster.Cluster) {
 	m.command("cluster", "split", "--largest")
 	guest, err := c.Add()
 	check(m.t, err)
-	check(m.t, cluster.WaitFor(m.ctx, "the new node", func(ctx context.Context) error { return m.node.Drain(ctx, guest.Name) }))
+	check(m.t, cluster.WaitFor(m.ctx, "the new node", func(ctx context.Context) error {
+		return m.node.Drain(ctx, guest.Name)
+	}))
 	m.command("cluster", "drain", guest.Name, "--cancel")
 	m.command("cluster", "rebalance")
 	m.command("cluster", "remove", guest.Name)
@@ -120,17 +122,32 @@ func (m *fixtureMaker) write(round string) {
 		m.record(m.do(parts[0], parts[1], parts[2], "Idempotency-Key", fmt.Sprint(round, i)))
 	}
 	m.do("DELETE", "/v1/kv?prefix="+prefix+"prefix/", "")
-	m.record(m.do("POST", "/v1/batch", fmt.Sprintf(`{"op":"put","key":"%sbatched","value":"1","if_absent":true,"idempotency_key":"%[1]sbatch"}
+	m.record(m.do("POST", "/v1/batch",
+		fmt.Sprintf(`{"op":"put","key":"%sbatched","value":"1","if_absent":true,"idempotency_key":"%[1]sbatch"}
 {"op":"put","key":"%[1]snumbered","value":"1","idempotency_key":"%[1]sstream","idempotency_number":1}`, prefix)))
-	m.record(recordedCall{Method: "PUT", Path: "/v1/kv/" + prefix + "plain", Header: []string{"If-Match", `"1"`, "Idempotency-Key", round + "-condition"}}, "code")
-	m.record(recordedCall{Method: "POST", Path: "/v1/kv/" + prefix + "counter/increment?max=3", Header: []string{"Idempotency-Key", round + "-bound"}}, "code")
+	m.record(recordedCall{
+		Method: "PUT",
+		Path:   "/v1/kv/" + prefix + "plain",
+		Header: []string{"If-Match", `"1"`, "Idempotency-Key", round + "-condition"},
+	}, "code")
+	m.record(recordedCall{
+		Method: "POST",
+		Path:   "/v1/kv/" + prefix + "counter/increment?max=3",
+		Header: []string{"Idempotency-Key", round + "-bound"},
+	}, "code")
 
 	for _, name := range []string{round, "revoked"} {
-		token := m.do("POST", "/v1/tokens", fmt.Sprintf(`{"name":%q,"read":["data:"],"write":[%q]}`, name, prefix)).field("token")
+		token := m.do("POST", "/v1/tokens",
+			fmt.Sprintf(`{"name":%q,"read":["data:"],"write":[%q]}`, name, prefix)).field("token")
 		if name == "revoked" {
 			m.do("DELETE", "/v1/tokens/revoked", "")
 		}
-		m.record(recordedCall{Method: "GET", Path: "/v1/kv/" + prefix + "counter", Header: []string{"Authorization", fmt.Sprint("Bearer ", token)}, InBackup: true}, "code")
+		m.record(recordedCall{
+			Method:   "GET",
+			Path:     "/v1/kv/" + prefix + "counter",
+			Header:   []string{"Authorization", fmt.Sprint("Bearer ", token)},
+			InBackup: true,
+		}, "code")
 	}
 }
 

@@ -68,7 +68,8 @@ func checkDataFixture(t *testing.T, release string) {
 func checkBackupFixture(t *testing.T, release string) {
 	ctx, n := within(t, 2*time.Minute), startCluster(t, 1, 1, "--journal-bytes=1048576").Nodes[0]
 	// Without a bound, restore would refuse a clock that is behind the time of the backup.
-	check(t, runKvorum(ctx, "restore", filepath.Join(release, "backup.json"), "--revisions-above=1", "--endpoint="+n.URL()))
+	check(t,
+		runKvorum(ctx, "restore", filepath.Join(release, "backup.json"), "--revisions-above=1", "--endpoint="+n.URL()))
 	for _, call := range readCalls(t, release) {
 		if call.InBackup {
 			call.verify(ctx, t, n)
@@ -93,7 +94,12 @@ func readCalls(t *testing.T, release string) (calls []recordedCall) {
 
 // incrementPair is a transaction over two shards.
 func incrementPair(pair int) recordedCall {
-	return recordedCall{Method: "POST", Path: "/v1/txn", Body: fmt.Sprintf(`{"then":[{"op":"increment","key":"pair:%d:0"},{"op":"increment","key":"pair:%[1]d:1"}]}`, pair)}
+	return recordedCall{
+		Method: "POST",
+		Path:   "/v1/txn",
+		Body: fmt.Sprintf(`{"then":[{"op":"increment","key":"pair:%d:0"},{"op":"increment","key":"pair:%[1]d:1"}]}`,
+			pair),
+	}
 }
 
 // send returns the call with its present reply. It repeats the request after temporary errors.
@@ -102,7 +108,8 @@ func (c recordedCall) send(ctx context.Context, t *testing.T, n *cluster.Node) r
 	var reply *cluster.Reply
 	check(t, cluster.WaitFor(ctx, c.Path, func(ctx context.Context) (err error) {
 		reply, err = n.Do(ctx, c.Method, c.Path, []byte(c.Body), c.Header...)
-		if err == nil && (reply.Status >= http.StatusInternalServerError || bytes.Contains(reply.Body, []byte("transaction-conflict"))) {
+		if err == nil && (reply.Status >= http.StatusInternalServerError ||
+			bytes.Contains(reply.Body, []byte("transaction-conflict"))) {
 			return fmt.Errorf("%s", reply)
 		}
 		return err

@@ -153,7 +153,11 @@ func checkAgainstOpenAPI(t *testing.T, seen []string) {
 				of++
 				if slices.Contains(seen, operation.OperationID+" "+status) {
 					replies++
-				} else if !slices.Contains(rare, status) && !slices.Contains([]string{"transferLeader 413", "createToken 413", "prepareRestore 413", "drainNode 413", "splitShard 409", "watchKeys 410"}, operation.OperationID+" "+status) {
+				} else if !slices.Contains(rare, status) &&
+					!slices.Contains([]string{
+						"transferLeader 413", "createToken 413", "prepareRestore 413", "drainNode 413",
+						"splitShard 409", "watchKeys 410",
+					}, operation.OperationID+" "+status) {
 					t.Errorf("%s %s (%s): reply %s was not seen", method, path, operation.OperationID, status)
 				}
 			}

@@ -67,7 +67,8 @@ func (h *history) finish(ctx context.Context, t *testing.T, c *cluster.Cluster, 
 	check(t, workload.ReadAll(ctx, h.config, h))
 	check(t, workload.WriteAll(ctx, h.config, h))
 	check(t, workload.ReadAll(ctx, h.config, h))
-	operations := saved(t, append(h.History().Operations, more...), filepath.Join(filepath.Dir(c.Nodes[0].LogFile), "history.jsonl"))
+	operations := saved(t, append(h.History().Operations, more...),
+		filepath.Join(filepath.Dir(c.Nodes[0].LogFile), "history.jsonl"))
 	report := lin.Check(ctx, operations, lin.Options{Timeout: time.Minute})
 	check(t, report.WriteSummary(t.Output()))
 	if report.Verdict != lin.Linearizable {
@@ -167,7 +168,8 @@ func countExecutions(t *testing.T, operations []lin.Operation) {
 	}
 	for shard, revision := range revisions {
 		if revision < acked[shard] || revision > acked[shard]+maybe[shard] {
-			t.Errorf("shard %d: %d writes executed, %d acknowledged and %d unknown", shard, revision, acked[shard], maybe[shard])
+			t.Errorf("shard %d: %d writes executed, %d acknowledged and %d unknown",
+				shard, revision, acked[shard], maybe[shard])
 		}
 	}
 	t.Logf("%d writes acknowledged, %d of unknown outcome; no shard executed more or fewer", totalAcked, totalMaybe)

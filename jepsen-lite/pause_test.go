@@ -83,8 +83,10 @@ func pauseRound(ctx context.Context, t *testing.T, c *cluster.Cluster, round int
 	for _, conn := range waiting {
 		reads.judge(readRawReply(conn))
 	}
-	t.Logf("round %d: %s stopped for %s, %s leads; reads answered new %d, refused %d, by others and by it %v; %s", round, victim.Name,
-		time.Since(stopped).Round(time.Millisecond), leader.Name, reads.fresh, reads.refused, reads.by, strings.Join(reads.times, ", "))
+	t.Logf("round %d: %s stopped for %s, %s leads; reads answered new %d, refused %d, by others and by it %v; %s",
+		round, victim.Name,
+		time.Since(stopped).Round(time.Millisecond), leader.Name, reads.fresh, reads.refused, reads.by,
+		strings.Join(reads.times, ", "))
 	if reads.fresh < resumedReads {
 		t.Errorf("round %d: only %d reads were answered", round, reads.fresh)
 	}
@@ -143,7 +145,8 @@ func (o *readChecker) forwarded(ctx context.Context, n *cluster.Node) {
 	if slowest > requestTimeout+time.Second || total > slowest+2*time.Second {
 		o.t.Errorf("%d forwarded reads took %s, the slowest %s", reads, total, slowest)
 	}
-	o.times = append(o.times, fmt.Sprintf("%d forwarded reads %s, slowest %s", reads, total.Round(time.Millisecond), slowest.Round(time.Millisecond)))
+	o.times = append(o.times, fmt.Sprintf("%d forwarded reads %s, slowest %s",
+		reads, total.Round(time.Millisecond), slowest.Round(time.Millisecond)))
 }
 
 // forwardWrite writes through a node without a replica until the write is acknowledged. Only the
@@ -171,12 +174,14 @@ func (o *readChecker) judge(reply *cluster.Reply, err error) {
 		return
 	}
 	value, err := strconv.Atoi(string(reply.Body))
-	if err != nil || reply.Status != http.StatusOK || !strings.HasPrefix(reply.Header.Get(wire.HeaderConsistency), "linearizable") {
+	if err != nil || reply.Status != http.StatusOK ||
+		!strings.HasPrefix(reply.Header.Get(wire.HeaderConsistency), "linearizable") {
 		o.t.Errorf("unexpected answer: %s", reply)
 		return
 	}
 	if value < o.least {
-		o.t.Errorf("%s, %s: old data: %d, acknowledged before the read was sent: %d", reply, reply.Header.Get(wire.HeaderConsistency), value, o.least)
+		o.t.Errorf("%s, %s: old data: %d, acknowledged before the read was sent: %d",
+			reply, reply.Header.Get(wire.HeaderConsistency), value, o.least)
 		return
 	}
 	o.fresh++
@@ -198,7 +203,8 @@ func sendRawGet(ctx context.Context, t *testing.T, n *cluster.Node) net.Conn {
 	if deadline, ok := ctx.Deadline(); ok {
 		check(t, conn.SetDeadline(deadline))
 	}
-	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", cluster.KeyPath(pausedKey), n.API)
+	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n",
+		cluster.KeyPath(pausedKey), n.API)
 	check(t, err)
 	return conn
 }

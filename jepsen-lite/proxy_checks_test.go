@@ -59,8 +59,12 @@ func routingLists() [256][]routingCheck {
 			add("key" + string(rune(b)))
 		}
 	}
-	for _, raw := range []string{"a%2Fb", "a%2F", "a/", "a//b", "//", "/", ".", "..", "a/./b", "a/../b", "../../etc", "%25%41", "%2541", "a+b", "a%2B", "a%20b",
-		"caf%C3%A9", "%F0%9F%98%80", "a%3Fb", "%25", "a%00b", "%2e%2E", "%2E", "a;b=c", "a&b", "%61%25", strings.Repeat("x", 1023) + "~", strings.Repeat("%41", 1024)} {
+	for _, raw := range []string{
+		"a%2Fb", "a%2F", "a/", "a//b", "//", "/", ".", "..", "a/./b", "a/../b", "../../etc", "%25%41", "%2541", "a+b",
+		"a%2B", "a%20b",
+		"caf%C3%A9", "%F0%9F%98%80", "a%3Fb", "%25", "a%00b", "%2e%2E", "%2E", "a;b=c", "a&b", "%61%25",
+		strings.Repeat("x", 1023) + "~", strings.Repeat("%41", 1024),
+	} {
 		add(raw)
 	}
 	return lists
@@ -73,13 +77,23 @@ func specialTargets() []routingCheck {
 		return routingCheck{method: "GET", target: "/v1/kv/" + raw, key: string(rune(last)), status: []int{414}}
 	}
 	checks := []routingCheck{
-		long(strings.Repeat("x", 14_990)+"~", '~'), long(strings.Repeat("%42", 5_000), 'B'), long(strings.Repeat("/", 14_000)+"%7e", '~'),
+		long(strings.Repeat("x", 14_990)+"~", '~'),
+		long(strings.Repeat("%42", 5_000), 'B'),
+		long(strings.Repeat("/", 14_000)+"%7e", '~'),
 		{method: "GET", target: "http://kvorum/v1/kv/absolute", key: "absolute", status: []int{404}},
 	}
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
 		checks = append(checks, routingCheck{method: method, target: "/v1/kv/", status: []int{400}, nowhere: true})
-		for _, raw := range []string{"a%", "%", "a%4", "a%zz", "%zz", "a%4g", "%%", "a%2", "x%f", "%zza", "a%4/b", "%" + strings.Repeat("x", 14_000)} {
-			checks = append(checks, routingCheck{method: method, target: "/v1/kv/" + raw, status: []int{400}, nowhere: true})
+		for _, raw := range []string{
+			"a%", "%", "a%4", "a%zz", "%zz", "a%4g", "%%", "a%2", "x%f", "%zza", "a%4/b",
+			"%" + strings.Repeat("x", 14_000),
+		} {
+			checks = append(checks, routingCheck{
+				method:  method,
+				target:  "/v1/kv/" + raw,
+				status:  []int{400},
+				nowhere: true,
+			})
 		}
 	}
 	for _, target := range []string{"/v1/kv?limit=1", "/v1/cluster/table", "/v1/openapi.yaml", "/v1/health/ready"} {
@@ -91,11 +105,29 @@ func specialTargets() []routingCheck {
 	for method, status := range map[string]int{"PATCH": 405, "TRACE": 405, "FOO": 501} {
 		// HAProxy forwards these, and a node refuses them.
 		checks = append(checks,
-			routingCheck{method: method, target: "/v1/kv/method", key: "method", status: []int{status}, outcome: wire.NotApplied},
-			routingCheck{method: method, target: "/v1/cluster", status: []int{status}, outcome: wire.NotApplied, anywhere: true})
+			routingCheck{
+				method:  method,
+				target:  "/v1/kv/method",
+				key:     "method",
+				status:  []int{status},
+				outcome: wire.NotApplied,
+			},
+			routingCheck{
+				method:   method,
+				target:   "/v1/cluster",
+				status:   []int{status},
+				outcome:  wire.NotApplied,
+				anywhere: true,
+			})
 	}
 	checks = append(checks, routingCheck{method: "OPTIONS", target: "/v1/cluster", status: []int{204}, anywhere: true})
-	checks = append(checks, routingCheck{method: "CONNECT", target: "kvorum:80", status: []int{404}, outcome: wire.NotApplied, anywhere: true})
+	checks = append(checks, routingCheck{
+		method:   "CONNECT",
+		target:   "kvorum:80",
+		status:   []int{404},
+		outcome:  wire.NotApplied,
+		anywhere: true,
+	})
 	return append(checks, batchOfAllShards()...)
 }
 
@@ -106,9 +138,22 @@ func batchOfAllShards() []routingCheck {
 	for shard := range wire.Shard(3) {
 		key := keyOf(shard, "batch")
 		fmt.Fprintf(&lines, `{"op":"put","key":%q,"value":"of a batch"}`+"\n", key)
-		reads = append(reads, routingCheck{method: "GET", target: "/v1/kv/" + key, key: key, status: []int{200}, body: "of a batch"})
+		reads = append(reads, routingCheck{
+			method: "GET",
+			target: "/v1/kv/" + key,
+			key:    key,
+			status: []int{200},
+			body:   "of a batch",
+		})
 	}
-	batch := routingCheck{method: "POST", target: "/v1/batch", send: lines.String(), status: []int{200}, outcome: wire.Applied, anywhere: true}
+	batch := routingCheck{
+		method:   "POST",
+		target:   "/v1/batch",
+		send:     lines.String(),
+		status:   []int{200},
+		outcome:  wire.Applied,
+		anywhere: true,
+	}
 	return append([]routingCheck{batch}, reads...)
 }
 

@@ -58,7 +58,9 @@ func (c *curlRun) start(ctx context.Context, t *testing.T, directory, address st
 		}
 		// With verbose, curl reports each request that it sends. It needs an output file that it
 		// can truncate before a retry, which is not possible with /dev/null.
-		fmt.Fprintf(&config, "url = \"http://%s%s\"\nrequest = PUT\ndata = \"%s-%d\"\nhttp2\nsilent\nverbose\nmax-time = 30\noutput = \"%s.reply\"\nwrite-out = \"%d %%{http_code} %%header{kvorum-outcome}\\n\"\n", address, c.path(i), c.name, i, file, i)
+		fmt.Fprintf(&config, "url = \"http://%s%s\"\nrequest = PUT\ndata = \"%s-%d\"\nhttp2\nsilent\nverbose\n"+
+			"max-time = 30\noutput = \"%s.reply\"\nwrite-out = \"%d %%{http_code} %%header{kvorum-outcome}\\n\"\n",
+			address, c.path(i), c.name, i, file, i)
 		if c.keyed {
 			fmt.Fprintf(&config, "header = \"Idempotency-Key: %s-%d\"\n", c.name, i)
 		}
@@ -101,7 +103,8 @@ type curlCount struct {
 // mark writes to the shard of the run, and returns its revision.
 func (c *curlRun) mark(ctx context.Context, t *testing.T, h *cluster.HAProxy, id string) uint64 {
 	t.Helper()
-	reply, err := h.Front.Do(ctx, http.MethodPut, fmt.Sprintf("/v1/kv/%s-mark-%%%02X", c.name, c.slot), []byte("v"), wire.HeaderRequestID, id)
+	reply, err := h.Front.Do(ctx, http.MethodPut, fmt.Sprintf("/v1/kv/%s-mark-%%%02X", c.name, c.slot), []byte("v"),
+		wire.HeaderRequestID, id)
 	check(t, err)
 	if reply.Outcome() != wire.Applied {
 		t.Fatal(reply)
@@ -171,8 +174,16 @@ func TestCurlRepeatsByItself(t *testing.T) {
 		{curlRun{name: "keyed", slot: 'D', requests: 60, keyed: true}, func(n int) bool { return n%3 == 2 }, true},
 		// With a new connection for each request, curl only repeats because of --retry, after a
 		// pause.
-		{curlRun{name: "plain-retry", slot: 'G', requests: 6, options: retry}, func(n int) bool { return n%2 == 0 }, false},
-		{curlRun{name: "keyed-retry", slot: 'H', requests: 6, options: retry, keyed: true}, func(n int) bool { return n%2 == 0 }, true},
+		{
+			curlRun{name: "plain-retry", slot: 'G', requests: 6, options: retry},
+			func(n int) bool { return n%2 == 0 },
+			false,
+		},
+		{
+			curlRun{name: "keyed-retry", slot: 'H', requests: 6, options: retry, keyed: true},
+			func(n int) bool { return n%2 == 0 },
+			true,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if test.options != nil { // these pause, and each has its own shard
@@ -184,13 +195,16 @@ func TestCurlRepeatsByItself(t *testing.T) {
 			c.start(ctx, t, p.h.Directory, relay.address())
 			n := c.count(ctx, t, p.h, before)
 			cuts := int(relay.cuts.Load())
-			t.Logf("%d writes, %d replies cut: HAProxy got %d requests, %d of them curl's own repeats; %d acknowledged, %d executed", c.requests, cuts, n.got, n.repeated, n.acked, n.executed)
+			t.Logf("%d writes, %d replies cut: HAProxy got %d requests, %d of them curl's own repeats; "+
+				"%d acknowledged, %d executed", c.requests, cuts, n.got, n.repeated, n.acked, n.executed)
 			want := n.got
 			if test.once {
 				want = c.requests
 			}
-			if cuts == 0 || n.repeated != cuts || n.sent != n.got || n.got != c.requests+cuts || n.acked != c.requests || n.executed != want {
-				t.Errorf("want %d repeats, %d requests, %d acknowledged, %d executed", cuts, c.requests+cuts, c.requests, want)
+			if cuts == 0 || n.repeated != cuts || n.sent != n.got || n.got != c.requests+cuts ||
+				n.acked != c.requests || n.executed != want {
+				t.Errorf("want %d repeats, %d requests, %d acknowledged, %d executed",
+					cuts, c.requests+cuts, c.requests, want)
 			}
 		})
 	}
@@ -269,7 +283,13 @@ func TestCurlThroughHAProxy(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
 	p := startHAProxyCluster(ctx, t)
 	plain := &curlRun{name: "curl-plain", slot: 'A', requests: 2000}
-	keyed := &curlRun{name: "curl-keyed", slot: 'D', requests: 2000, keyed: true, options: []string{"retry = 20", "retry-all-errors", "retry-delay = 1"}}
+	keyed := &curlRun{
+		name:     "curl-keyed",
+		slot:     'D',
+		requests: 2000,
+		keyed:    true,
+		options:  []string{"retry = 20", "retry-all-errors", "retry-delay = 1"},
+	}
 	const shard = 'A' % 3 // of both
 	runs, before := []*curlRun{plain, keyed}, plain.mark(ctx, t, p.h, "first-mark")
 	for _, c := range runs {
@@ -278,7 +298,9 @@ func TestCurlThroughHAProxy(t *testing.T) {
 	for _, c := range runs {
 		// Otherwise, a slow curl could begin with the next leader and finish before that one is
 		// killed.
-		check(t, cluster.WaitFor(ctx, "the first write of "+c.name, func(context.Context) error { return c.begun(p.h) }))
+		check(t, cluster.WaitFor(ctx, "the first write of "+c.name, func(context.Context) error {
+			return c.begun(p.h)
+		}))
 	}
 	for kill := range 3 {
 		leader, err := p.Leader(ctx, shard)
@@ -313,12 +335,16 @@ func TestCurlThroughHAProxy(t *testing.T) {
 			n.executed = keyedExecuted
 		}
 		unlogged := n.sent - n.got
-		t.Logf("%s: %d writes, %d sent again by curl itself; of all that were sent HAProxy logged %d, %d of unknown outcome; %d acknowledged, %d executed", c.name, c.requests, n.sent-c.requests, n.got, n.unclear, n.acked, n.executed)
+		t.Logf("%s: %d writes, %d sent again by curl itself; of all that were sent HAProxy logged %d, "+
+			"%d of unknown outcome; %d acknowledged, %d executed",
+			c.name, c.requests, n.sent-c.requests, n.got, n.unclear, n.acked, n.executed)
 		if !c.keyed && (n.executed < n.applied || n.executed > n.applied+n.unclear+unlogged || n.acked < c.requests/2) {
-			t.Errorf("%s: %d executed; HAProxy saw %d applied, %d of unknown outcome, and ended %d without a word", c.name, n.executed, n.applied, n.unclear, unlogged)
+			t.Errorf("%s: %d executed; HAProxy saw %d applied, %d of unknown outcome, and ended %d without a word",
+				c.name, n.executed, n.applied, n.unclear, unlogged)
 		}
 		if c.keyed && (n.executed != c.requests || n.acked != c.requests || n.sent == c.requests) {
-			t.Errorf("%s: %d executed, %d acknowledged, %d sent: want all exactly once, and some sent again", c.name, n.executed, n.acked, n.sent)
+			t.Errorf("%s: %d executed, %d acknowledged, %d sent: want all exactly once, and some sent again",
+				c.name, n.executed, n.acked, n.sent)
 		}
 	}
 }

@@ -35,23 +35,33 @@ func TestHostileRequestsDoNotPassHAProxy(t *testing.T) {
 // (request smuggling). %d is the length of the body. The body ends with a hidden request.
 func ambiguousRequests() map[string]struct{ header, body string } {
 	return map[string]struct{ header, body string }{
-		"length and chunks":             {"Content-Length: %d\r\nTransfer-Encoding: chunked", "0\r\n\r\n"},
-		"length and unknown coding":     {"Content-Length: %d\r\nTransfer-Encoding: xchunked", "0\r\n\r\n"},
-		"length and list of codings":    {"Content-Length: %d\r\nTransfer-Encoding: gzip, chunked", "0\r\n\r\n"},
-		"length and coding twice":       {"Content-Length: %d\r\nTransfer-Encoding: identity\r\nTransfer-Encoding: chunked", "0\r\n\r\n"},
-		"length and coding after tab":   {"Content-Length: %d\r\nTransfer-Encoding: \x0bchunked", "0\r\n\r\n"},
-		"length and coding after LF":    {"Content-Length: %d\r\nX: a\nTransfer-Encoding: chunked", "0\r\n\r\n"},
-		"length and folded coding":      {"Content-Length: %d\r\nTransfer-Encoding:\r\n chunked", "0\r\n\r\n"},
-		"two lengths":                   {"Content-Length: 0\r\nContent-Length: %d", ""},
-		"list of lengths":               {"Content-Length: 0, %d", ""},
-		"length with a sign":            {"Content-Length: +%d", ""},
-		"length is for the next hop":    {"Connection: close, Content-Length\r\nContent-Length: %d", ""},
-		"length, expects to be told":    {"Expect: 100-continue\r\nContent-Length: %d", ""},
-		"chunk extension ends with LF":  {"Transfer-Encoding: chunked", "1;a\nx\r\n0\r\n\r\n"},
-		"chunk size with a prefix":      {"Transfer-Encoding: chunked", "0x1\r\nx\r\n0\r\n\r\n"},
-		"chunk size above 64 bits":      {"Transfer-Encoding: chunked", "10000000000000001\r\nx\r\n0\r\n\r\n"},
-		"upgrade to another protocol":   {"Connection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a\r\nContent-Length: %d", ""},
-		"upgrade to HTTP/2, not framed": {"Connection: upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAARAAAAAAAIAAAAA\r\nContent-Length: %d", ""},
+		"length and chunks":          {"Content-Length: %d\r\nTransfer-Encoding: chunked", "0\r\n\r\n"},
+		"length and unknown coding":  {"Content-Length: %d\r\nTransfer-Encoding: xchunked", "0\r\n\r\n"},
+		"length and list of codings": {"Content-Length: %d\r\nTransfer-Encoding: gzip, chunked", "0\r\n\r\n"},
+		"length and coding twice": {
+			"Content-Length: %d\r\nTransfer-Encoding: identity\r\nTransfer-Encoding: chunked", "0\r\n\r\n",
+		},
+		"length and coding after tab":  {"Content-Length: %d\r\nTransfer-Encoding: \x0bchunked", "0\r\n\r\n"},
+		"length and coding after LF":   {"Content-Length: %d\r\nX: a\nTransfer-Encoding: chunked", "0\r\n\r\n"},
+		"length and folded coding":     {"Content-Length: %d\r\nTransfer-Encoding:\r\n chunked", "0\r\n\r\n"},
+		"two lengths":                  {"Content-Length: 0\r\nContent-Length: %d", ""},
+		"list of lengths":              {"Content-Length: 0, %d", ""},
+		"length with a sign":           {"Content-Length: +%d", ""},
+		"length is for the next hop":   {"Connection: close, Content-Length\r\nContent-Length: %d", ""},
+		"length, expects to be told":   {"Expect: 100-continue\r\nContent-Length: %d", ""},
+		"chunk extension ends with LF": {"Transfer-Encoding: chunked", "1;a\nx\r\n0\r\n\r\n"},
+		"chunk size with a prefix":     {"Transfer-Encoding: chunked", "0x1\r\nx\r\n0\r\n\r\n"},
+		"chunk size above 64 bits":     {"Transfer-Encoding: chunked", "10000000000000001\r\nx\r\n0\r\n\r\n"},
+		"upgrade to another protocol": {
+			"Connection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a\r\n" +
+				"Content-Length: %d",
+			"",
+		},
+		"upgrade to HTTP/2, not framed": {
+			"Connection: upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAARAAAAAAAIAAAAA\r\n" +
+				"Content-Length: %d",
+			"",
+		},
 	}
 }
 
@@ -69,7 +79,8 @@ func bodiesAreNotExecuted(ctx context.Context, t *testing.T, h *cluster.HAProxy)
 			body := trick.body + "PUT " + path + " HTTP/1.1\r\nHost: kvorum\r\nContent-Length: 1\r\n\r\nx"
 			header := strings.ReplaceAll(trick.header, "%d", fmt.Sprint(len(body)))
 			all.Go(func() {
-				if err := sendAndListen(h.Front.API, line+" HTTP/1.1\r\nHost: kvorum\r\n"+header+"\r\n\r\n"+body); err != nil {
+				err := sendAndListen(h.Front.API, line+" HTTP/1.1\r\nHost: kvorum\r\n"+header+"\r\n\r\n"+body)
+				if err != nil {
 					t.Errorf("%s: %v", what, err)
 				}
 			})
@@ -133,7 +144,8 @@ func silentBatchesDoNotBlockOthers(ctx context.Context, t *testing.T, c *cluster
 		conn, err := net.Dial("tcp", h.Front.API)
 		check(t, err)
 		defer conn.Close()
-		_, err = fmt.Fprintf(conn, "POST /v1/batch HTTP/1.1\r\nHost: kvorum\r\nContent-Length: %d\r\n\r\n{", largest>>(i/ofEachSize))
+		_, err = fmt.Fprintf(conn, "POST /v1/batch HTTP/1.1\r\nHost: kvorum\r\nContent-Length: %d\r\n\r\n{",
+			largest>>(i/ofEachSize))
 		check(t, err)
 	}
 	check(t, cluster.WaitFor(ctx, "all batches to be at a node", func(ctx context.Context) error {
@@ -179,7 +191,8 @@ func (c *rawClient) do(method, target, id, body string) (*cluster.Reply, error) 
 	if err := c.conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		return nil, err
 	}
-	_, err := fmt.Fprintf(c.conn, "%s %s HTTP/1.1\r\nHost: kvorum\r\n%s: %s\r\nContent-Length: %d\r\n\r\n%s", method, target, wire.HeaderRequestID, id, len(body), body)
+	_, err := fmt.Fprintf(c.conn, "%s %s HTTP/1.1\r\nHost: kvorum\r\n%s: %s\r\nContent-Length: %d\r\n\r\n%s",
+		method, target, wire.HeaderRequestID, id, len(body), body)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +226,10 @@ func refusesWhatIsNoHTTP(t *testing.T, address string) {
 			t.Errorf("%s %.40q: %s has an outcome: haproxy/README.md says that it has none", method, target, reply)
 		}
 	}
-	for _, target := range []string{"/v1/kv/a b", "/v1/kv/caf\xc3\xa9", "/v1/kv/a#b", "/v1/kv/a\tb", "/v1/kv/a\x7fb", "/v1/kv/a\x01", "/v1/kv/" + strings.Repeat("x", 20_000)} {
+	for _, target := range []string{
+		"/v1/kv/a b", "/v1/kv/caf\xc3\xa9", "/v1/kv/a#b", "/v1/kv/a\tb", "/v1/kv/a\x7fb", "/v1/kv/a\x01",
+		"/v1/kv/" + strings.Repeat("x", 20_000),
+	} {
 		refused("PUT", target)
 	}
 	for _, target := range []string{"/v1/kv/a", "kvorum", "other:80"} {
@@ -229,7 +245,8 @@ func wantProblem(t *testing.T, reply *cluster.Reply, status int, outcome wire.Ou
 		t.Errorf("%s: no problem body: %v", reply, err)
 	}
 	_, known := wire.Codes[problem.Code]
-	if reply.Status != status || problem.Status != status || reply.Outcome() != outcome || problem.Outcome != outcome || !known || reply.Header.Get("Content-Type") != wire.ContentTypeProblem {
+	if reply.Status != status || problem.Status != status || reply.Outcome() != outcome || problem.Outcome != outcome ||
+		!known || reply.Header.Get("Content-Type") != wire.ContentTypeProblem {
 		t.Errorf("%s, headers %v: want %d %s", reply, reply.Header, status, outcome)
 	}
 	return problem

@@ -71,11 +71,23 @@ func TestIncompleteRequestsAreNotExecuted(t *testing.T) {
 		{"half a body", "body", head("body", "Content-Length: 100\r\n\r\nhalf"), wantIncomplete, "api"},
 		{"no body", "none", head("none", "Content-Length: 100\r\n\r\n"), wantIncomplete, "api"},
 		{"half a chunk", "chunk", head("chunk", "Transfer-Encoding: chunked\r\n\r\n64\r\nhalf"), wantIncomplete, "api"},
-		{"no last chunk", "chunks", head("chunks", "Transfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n"), wantIncomplete, "api"},
+		{
+			"no last chunk",
+			"chunks",
+			head("chunks", "Transfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n"),
+			wantIncomplete,
+			"api",
+		},
 		// The request is larger than HAProxy's buffer, so the node has received a part of it. It
 		// executes nothing before the request is complete. HAProxy 2.6 does not distinguish whether
 		// the client or the node is slow, but 3.0 does.
-		{"half a large body", "large", head("large", "Content-Length: 200000\r\n\r\n"+strings.Repeat("x", 100_000)), wantUnknownOrRefused, "writes"},
+		{
+			"half a large body",
+			"large",
+			head("large", "Content-Length: 200000\r\n\r\n"+strings.Repeat("x", 100_000)),
+			wantUnknownOrRefused,
+			"writes",
+		},
 	} {
 		t.Run(one.name, func(t *testing.T) {
 			t.Parallel()
@@ -97,7 +109,8 @@ func TestIncompleteRequestsAreNotExecuted(t *testing.T) {
 // fails if a later version allows to add one.
 func wantHAProxysOwnPage(t *testing.T, reply *cluster.Reply) {
 	t.Helper()
-	if reply.Status != http.StatusRequestTimeout || reply.Outcome() != "" || !strings.Contains(string(reply.Body), "<html>") {
+	if reply.Status != http.StatusRequestTimeout || reply.Outcome() != "" ||
+		!strings.Contains(string(reply.Body), "<html>") {
 		t.Errorf("%s, headers %v: want HAProxy's built-in page, which bears no outcome", reply, reply.Header)
 	}
 }

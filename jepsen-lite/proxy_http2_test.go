@@ -19,7 +19,10 @@ func TestHAProxySpeaksHTTP1Only(t *testing.T) {
 	ctx := within(t, 20*time.Second)
 	h := newHAProxy(t, newCluster(t, 3, 3))
 	check(t, h.Start())
-	check(t, cluster.WaitFor(ctx, "HAProxy", func(ctx context.Context) error { _, err := h.Pid(ctx); return err }))
+	check(t, cluster.WaitFor(ctx, "HAProxy", func(ctx context.Context) error {
+		_, err := h.Pid(ctx)
+		return err
+	}))
 	w := newCountingWriters("http://"+h.Front.API, 1, 0).writers[0]
 	// The reply is sometimes lost, see increment.
 	check(t, cluster.WaitFor(ctx, "HTTP/2 to be answered as HTTP/1.1", func(ctx context.Context) error {

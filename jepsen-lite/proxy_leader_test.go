@@ -39,8 +39,15 @@ func sorted(list []time.Duration) []time.Duration {
 // TestLeaderChangesThroughHAProxy checks that writes are only delayed for the time of a leader
 // change, and that neither HAProxy nor a node repeats a write.
 func TestLeaderChangesThroughHAProxy(t *testing.T) {
-	names := []string{"none: longest gap between acknowledgements", "planned: longest gap between acknowledgements", "planned: HAProxy told, after the reply",
-		"kill: longest gap between acknowledgements", "kill: election", "kill: gap beyond the election", "kill: HAProxy told, after the election"}
+	names := []string{
+		"none: longest gap between acknowledgements",
+		"planned: longest gap between acknowledgements",
+		"planned: HAProxy told, after the reply",
+		"kill: longest gap between acknowledgements",
+		"kill: election",
+		"kill: gap beyond the election",
+		"kill: HAProxy told, after the election",
+	}
 	planned, n := size(3, 20), size(3, 200) // leader changes by hand-over, and by kill
 	ctx := within(t, time.Minute+time.Duration(n)*10*time.Second)
 	p := startHAProxyCluster(ctx, t)
@@ -64,9 +71,12 @@ func TestLeaderChangesThroughHAProxy(t *testing.T) {
 	for _, what := range repeats {
 		t.Error(what)
 	}
-	t.Logf("%d writes sent once each, %d executed, %d repeated; replies: %v; by protocol: %v; connections in HTTP/2 refused: %d", sent, executed, len(repeats), w.outcomes, w.carried, w.refused)
+	t.Logf("%d writes sent once each, %d executed, %d repeated; replies: %v; by protocol: %v; "+
+		"connections in HTTP/2 refused: %d", sent, executed, len(repeats), w.outcomes, w.carried, w.refused)
 	if w.carried["HTTP/1.1"] == 0 || len(w.carried) != 1 || w.refused == 0 {
-		t.Errorf("replies by protocol: %v, %d connections in HTTP/2 refused: HTTP/2 was to be tried, and refused each time", w.carried, w.refused)
+		t.Errorf(
+			"replies by protocol: %v, %d connections in HTTP/2 refused: HTTP/2 was to be tried, and refused each time",
+			w.carried, w.refused)
 	}
 	logTable(t, "leader changes under load of 8 writers", rows, names...)
 	if nightly {
@@ -103,7 +113,9 @@ func checkDelays(t *testing.T, rows map[string][]time.Duration, names []string, 
 }
 
 // handOver transfers the leadership of a shard while clients write.
-func (p *haproxyCluster) handOver(ctx context.Context, t *testing.T, w *countingWriters, shard wire.Shard, rows map[string][]time.Duration) {
+func (p *haproxyCluster) handOver(
+	ctx context.Context, t *testing.T, w *countingWriters, shard wire.Shard, rows map[string][]time.Duration,
+) {
 	t.Helper()
 	leader, err := p.Leader(ctx, shard)
 	check(t, err)
@@ -122,10 +134,12 @@ func (p *haproxyCluster) handOver(ctx context.Context, t *testing.T, w *counting
 	}
 	done := time.Now()
 	check(t, p.waitPushed(ctx, shard, to))
-	rows["planned: HAProxy told, after the reply"] = append(rows["planned: HAProxy told, after the reply"], time.Since(done))
+	rows["planned: HAProxy told, after the reply"] = append(rows["planned: HAProxy told, after the reply"],
+		time.Since(done))
 	check(t, w.waitAcknowledged(ctx, shard, 20))
 	gap, _ := w.stall(shard, start, done.Add(100*time.Millisecond))
-	rows["planned: longest gap between acknowledgements"] = append(rows["planned: longest gap between acknowledgements"], gap)
+	rows["planned: longest gap between acknowledgements"] = append(
+		rows["planned: longest gap between acknowledgements"], gap)
 }
 
 func (p *haproxyCluster) waitPushed(ctx context.Context, shard wire.Shard, leader string) error {
@@ -138,7 +152,9 @@ func (p *haproxyCluster) waitPushed(ctx context.Context, shard wire.Shard, leade
 }
 
 // killLeader kills the leader of a shard with SIGKILL while clients write, and starts it again.
-func (p *haproxyCluster) killLeader(ctx context.Context, t *testing.T, w *countingWriters, shard wire.Shard, rows map[string][]time.Duration) {
+func (p *haproxyCluster) killLeader(
+	ctx context.Context, t *testing.T, w *countingWriters, shard wire.Shard, rows map[string][]time.Duration,
+) {
 	t.Helper()
 	leader, err := p.Leader(ctx, shard)
 	check(t, err)
@@ -151,8 +167,12 @@ func (p *haproxyCluster) killLeader(ctx context.Context, t *testing.T, w *counti
 	pushed := time.Since(elected)
 	check(t, w.waitAcknowledged(ctx, shard, 20))
 	gap, _ := w.stall(shard, start, elected.Add(100*time.Millisecond))
-	for name, d := range map[string]time.Duration{"kill: longest gap between acknowledgements": gap, "kill: election": election,
-		"kill: gap beyond the election": max(0, gap-election), "kill: HAProxy told, after the election": pushed} {
+	for name, d := range map[string]time.Duration{
+		"kill: longest gap between acknowledgements": gap,
+		"kill: election":                         election,
+		"kill: gap beyond the election":          max(0, gap-election),
+		"kill: HAProxy told, after the election": pushed,
+	} {
 		rows[name] = append(rows[name], d)
 	}
 	check(t, leader.Start())
@@ -160,7 +180,9 @@ func (p *haproxyCluster) killLeader(ctx context.Context, t *testing.T, w *counti
 }
 
 // nextLeader repeatedly asks the other nodes for the shard's new leader.
-func (p *haproxyCluster) nextLeader(ctx context.Context, t *testing.T, shard wire.Shard, killed *cluster.Node) (name string, when time.Time) {
+func (p *haproxyCluster) nextLeader(
+	ctx context.Context, t *testing.T, shard wire.Shard, killed *cluster.Node,
+) (name string, when time.Time) {
 	t.Helper()
 	for ctx.Err() == nil {
 		for _, n := range p.Others(killed) {
@@ -182,7 +204,8 @@ func TestWritesWaitForTheElection(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
 	// A follower starts an election after 2.2 to 4.4 s without a leader. Requests wait up to 8 s
 	// for a leader.
-	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms", "--leader-lease-timeout=2200ms")
+	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms",
+		"--leader-lease-timeout=2200ms")
 	for shard := range wire.Shard(size(1, 3)) {
 		leader, err := p.Leader(ctx, shard)
 		check(t, err)
@@ -198,15 +221,18 @@ func TestWritesWaitForTheElection(t *testing.T) {
 		for i, front := range fronts {
 			sending.Go(func() {
 				start := time.Now()
-				reply, err := putDespiteDeadConnections(ctx, t, front, leader, fmt.Sprintf("wait-%s-%s", front.Name, keyOf(shard, "k")))
+				reply, err := putDespiteDeadConnections(ctx, t, front, leader,
+					fmt.Sprintf("wait-%s-%s", front.Name, keyOf(shard, "k")))
 				if took[i] = time.Since(start); err != nil || reply.Outcome() != wire.Applied {
-					t.Errorf("a PUT at %s after the death of %s: %v %v after %v", front.Name, leader.Name, reply, err, took[i])
+					t.Errorf("a PUT at %s after the death of %s: %v %v after %v",
+						front.Name, leader.Name, reply, err, took[i])
 				}
 			})
 		}
 		sending.Wait()
 		list := sorted(took)
-		t.Logf("after the death of %s: %d writes waited %v to %v", leader.Name, len(fronts), list[0].Round(time.Millisecond), list[len(list)-1].Round(time.Millisecond))
+		t.Logf("after the death of %s: %d writes waited %v to %v",
+			leader.Name, len(fronts), list[0].Round(time.Millisecond), list[len(list)-1].Round(time.Millisecond))
 		if list[0] < time.Second {
 			t.Errorf("a write was answered after %v: nobody can lead by then", list[0])
 		}
@@ -218,11 +244,14 @@ func TestWritesWaitForTheElection(t *testing.T) {
 // putDespiteDeadConnections writes a key. HAProxy or a node may forward the write on a connection
 // to the dead leader before it notices that the connection is closed. It then reports an unknown
 // outcome, and the write is sent again.
-func putDespiteDeadConnections(ctx context.Context, t *testing.T, front, dead *cluster.Node, key string) (*cluster.Reply, error) {
+func putDespiteDeadConnections(
+	ctx context.Context, t *testing.T, front, dead *cluster.Node, key string,
+) (*cluster.Reply, error) {
 	t.Helper()
 	for {
 		reply, err := front.Do(ctx, http.MethodPut, cluster.KeyPath(key), []byte("v"))
-		if err != nil || reply.Outcome() != wire.Unknown || !strings.Contains(string(reply.Body), "node "+dead.Name+" did not answer") {
+		if err != nil || reply.Outcome() != wire.Unknown ||
+			!strings.Contains(string(reply.Body), "node "+dead.Name+" did not answer") {
 			return reply, err
 		}
 		t.Logf("a PUT at %s went into a connection of %s, which was dead: %s", front.Name, dead.Name, reply)

@@ -68,7 +68,8 @@ const (
 func (p *haproxyCluster) wrk(ctx context.Context, t *testing.T, program string) {
 	directory := t.TempDir()
 	n := strconv.Itoa(wrkThreads)
-	cmd := exec.CommandContext(ctx, program, "-t", n, "-c", n, "-d", wrkTime.String(), "--timeout", "30s", "-s", "testdata/wrk.lua", "http://"+p.h.Front.API, "--", directory)
+	cmd := exec.CommandContext(ctx, program, "-t", n, "-c", n, "-d", wrkTime.String(), "--timeout", "30s", "-s",
+		"testdata/wrk.lua", "http://"+p.h.Front.API, "--", directory)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	check(t, cmd.Start())
@@ -81,14 +82,16 @@ func (p *haproxyCluster) wrk(ctx context.Context, t *testing.T, program string) 
 	}
 	for key, revision := range told.acked {
 		if row := stored[key]; row.value != key || row.revision != revision {
-			t.Errorf("%s was acknowledged as revision %d; there is %q at revision %d", key, revision, row.value, row.revision)
+			t.Errorf("%s was acknowledged as revision %d; there is %q at revision %d",
+				key, revision, row.value, row.revision)
 		}
 	}
 	unknown := wrkThreads // the writes under way when it ends
 	for reply, times := range told.replies {
 		status, outcome, _ := strings.Cut(reply, " ")
 		switch {
-		case status == "503" && outcome == string(wire.NotApplied), status == "429" && outcome == string(wire.NotApplied):
+		case status == "503" && outcome == string(wire.NotApplied),
+			status == "429" && outcome == string(wire.NotApplied):
 		case (status == "502" || status == "504" || status == "500") && outcome == string(wire.Unknown):
 			unknown += times
 		default:
@@ -100,9 +103,11 @@ func (p *haproxyCluster) wrk(ctx context.Context, t *testing.T, program string) 
 	if rate == nil {
 		t.Fatalf("no rate in\n%s", &out)
 	}
-	t.Logf("wrk: %s requests/s; %d writes acknowledged, %d stored; other replies to writes %v, to reads %v; %d connections broke", rate[1], len(told.acked), len(stored), told.replies, told.reads, broken)
+	t.Logf("wrk: %s requests/s; %d writes acknowledged, %d stored; other replies to writes %v, to reads %v; "+
+		"%d connections broke", rate[1], len(told.acked), len(stored), told.replies, told.reads, broken)
 	if extra := len(stored) - len(told.acked); extra < 0 || extra > unknown+broken || len(told.acked) < 200 {
-		t.Errorf("%d writes acknowledged, %d stored; %d can have been done beyond those", len(told.acked), len(stored), unknown+broken)
+		t.Errorf("%d writes acknowledged, %d stored; %d can have been done beyond those",
+			len(told.acked), len(stored), unknown+broken)
 	}
 }
 
@@ -192,7 +197,8 @@ func (p *haproxyCluster) ab(ctx context.Context, t *testing.T, program string) {
 		return err
 	}))
 	before := p.revision(ctx, t)
-	cmd := exec.CommandContext(ctx, program, "-q", "-v", "4", "-n", strconv.Itoa(abRequests), "-c", "8", "-k", "-r", "-s", "30", "-u", body, "-T", "application/octet-stream", "http://"+p.h.Front.API+"/v1/kv/"+abKey)
+	cmd := exec.CommandContext(ctx, program, "-q", "-v", "4", "-n", strconv.Itoa(abRequests), "-c", "8", "-k", "-r",
+		"-s", "30", "-u", body, "-T", "application/octet-stream", "http://"+p.h.Front.API+"/v1/kv/"+abKey)
 	// Separate outputs, because text from the other one could appear in the middle of a reply's
 	// header.
 	var out, problems bytes.Buffer
@@ -218,9 +224,11 @@ func (p *haproxyCluster) ab(ctx context.Context, t *testing.T, program string) {
 			t.Errorf("%d replies %s: not documented", times, reply)
 		}
 	}
-	t.Logf("ab: %s requests/s; %d writes answered with success, %d executed; replies %v; %d can have been executed beyond those", rate, done, executed, replies, maybe)
+	t.Logf("ab: %s requests/s; %d writes answered with success, %d executed; replies %v; "+
+		"%d can have been executed beyond those", rate, done, executed, replies, maybe)
 	if complete != strconv.Itoa(abRequests) || executed < done || executed > done+maybe || done < abRequests*3/4 {
-		t.Errorf("%s requests complete, %d writes answered with success, %d executed, %d can have been beyond those; replies %v\n%s", complete, done, executed, maybe, replies, &problems)
+		t.Errorf("%s requests complete, %d writes answered with success, %d executed, %d can have been beyond those; "+
+			"replies %v\n%s", complete, done, executed, maybe, replies, &problems)
 	}
 }
 

@@ -50,7 +50,9 @@ func repliesAreRightWithWrongMaps(ctx context.Context, t *testing.T, p *haproxyC
 	// checked while it is in use.
 	const last = "rotated by one"
 	all := wrongMaps()
-	for _, name := range append(slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return name == last }), last) {
+	for _, name := range append(slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		return name == last
+	}), last) {
 		row := all[name]
 		setMap(ctx, t, p.h, row)
 		run := p.newRoutingRun(ctx, t, strings.ReplaceAll(name, " ", "-"), row)
@@ -60,7 +62,9 @@ func repliesAreRightWithWrongMaps(ctx context.Context, t *testing.T, p *haproxyC
 	}
 	onlyReadsReuseConnections(ctx, t, p.h)
 	check(t, p.r.Start())
-	check(t, cluster.WaitFor(ctx, "the router to repair the map", func(ctx context.Context) error { return checkMap(ctx, p.h) }))
+	check(t, cluster.WaitFor(ctx, "the router to repair the map", func(ctx context.Context) error {
+		return checkMap(ctx, p.h)
+	}))
 }
 
 // expectedRow returns the row of a slot in a new cluster with three shards: shard and epoch.
@@ -113,7 +117,10 @@ func setMap(ctx context.Context, t *testing.T, h *cluster.HAProxy, row func(slot
 			fmt.Fprintf(&rows, "%d %s\n", slot, text)
 		}
 	}
-	for _, step := range []struct{ line, payload string }{{"add map @" + version + " " + process.SlotMap, rows.String()}, {"commit map @" + version + " " + process.SlotMap, ""}} {
+	for _, step := range []struct{ line, payload string }{
+		{"add map @" + version + " " + process.SlotMap, rows.String()},
+		{"commit map @" + version + " " + process.SlotMap, ""},
+	} {
 		reply, err := h.Ask(ctx, step.line, step.payload)
 		check(t, err)
 		if strings.TrimSpace(reply) != "" {

@@ -23,16 +23,22 @@ func TestHAProxyAvoidsAnotherCluster(t *testing.T) {
 	check(t, gone.Kill())
 	check(t, p.WaitReady(ctx))
 	other := process.Process{Name: "other", LogFile: filepath.Join(t.TempDir(), "log")}
-	other.Command = []string{binary, "serve", "--cluster=test", "--name=other", "--shards=1", "--data=" + t.TempDir(), "--listen=" + gone.API, "--peer-listen=" + gone.Peer}
+	other.Command = []string{
+		binary, "serve", "--cluster=test", "--name=other", "--shards=1", "--data=" + t.TempDir(),
+		"--listen=" + gone.API, "--peer-listen=" + gone.Peer,
+	}
 	check(t, other.Start())
 	defer func() { check(t, other.Close()) }()
-	check(t, cluster.WaitFor(ctx, "the other cluster", func(ctx context.Context) error { return gone.Health(ctx, "ready") }))
+	check(t, cluster.WaitFor(ctx, "the other cluster", func(ctx context.Context) error {
+		return gone.Health(ctx, "ready")
+	}))
 	_, err := gone.Put(ctx, "owner", "other")
 	check(t, err)
 
 	// This is several times as long as HAProxy needs to use a server again.
 	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
-		if reply, err := p.h.Front.Get(ctx, "owner"); err != nil || reply.Status != http.StatusNotFound && reply.Status != http.StatusServiceUnavailable {
+		reply, err := p.h.Front.Get(ctx, "owner")
+		if err != nil || (reply.Status != http.StatusNotFound && reply.Status != http.StatusServiceUnavailable) {
 			t.Fatalf("through HAProxy: %v, %v", reply, err)
 		}
 	}

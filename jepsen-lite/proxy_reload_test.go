@@ -98,7 +98,8 @@ func TestReloadAndKillsInFront(t *testing.T) {
 			t.Errorf("%d writes got: %s", n, outcome)
 		}
 	}
-	t.Logf("%d reloads, the router killed and started: %d GETs, %d failed; %d PUTs sent, %d executed, replies %v; HAProxy knew a new leader %s after the start of the router",
+	t.Logf("%d reloads, the router killed and started: %d GETs, %d failed; %d PUTs sent, %d executed, replies %v; "+
+		"HAProxy knew a new leader %s after the start of the router",
 		reloads, g.n.Load(), len(g.failed), sent, executed, w.outcomes, told.Round(time.Millisecond))
 	check(t, p.h.Kill())
 	for _, n := range p.Nodes {
@@ -110,7 +111,8 @@ func TestReloadAndKillsInFront(t *testing.T) {
 			}
 			put, err := n.Put(ctx, keyOf(shard, "put-at-"+n.Name+"-"), n.Name)
 			check(t, err)
-			if put.Status != 201 || put.Outcome() != wire.Applied || put.Header.Get(wire.HeaderShard) != strconv.Itoa(int(shard)) {
+			if put.Status != 201 || put.Outcome() != wire.Applied ||
+				put.Header.Get(wire.HeaderShard) != strconv.Itoa(int(shard)) {
 				t.Errorf("without HAProxy, a PUT to shard %d at %s: %s", shard, n.Name, put)
 			}
 		}
@@ -119,14 +121,17 @@ func TestReloadAndKillsInFront(t *testing.T) {
 
 // handOverWithoutRouter transfers the leadership of a shard while no router runs, and returns the
 // new leader. HAProxy sends writes to the old one, which forwards them.
-func (p *haproxyCluster) handOverWithoutRouter(ctx context.Context, t *testing.T, shard wire.Shard, w *countingWriters) (to string) {
+func (p *haproxyCluster) handOverWithoutRouter(
+	ctx context.Context, t *testing.T, shard wire.Shard, w *countingWriters,
+) (to string) {
 	t.Helper()
 	leader, err := p.Leader(ctx, shard)
 	check(t, err)
 	to = p.Others(leader)[0].Name
 	// The leader refuses the request while the target is not ready.
 	check(t, cluster.WaitFor(ctx, "a hand-over to "+to, func(ctx context.Context) error {
-		reply, err := leader.Do(ctx, http.MethodPost, fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard), []byte(`{"to":"`+to+`"}`))
+		reply, err := leader.Do(ctx, http.MethodPost, fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard),
+			[]byte(`{"to":"`+to+`"}`))
 		if err == nil && reply.Status != 200 {
 			err = errors.New(reply.String())
 		}

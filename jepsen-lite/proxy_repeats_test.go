@@ -24,7 +24,8 @@ func TestRepeatedWritesAreSeen(t *testing.T) {
 	repeats, _, _, err := w.repeats(ctx, p.h.Front)
 	check(t, err)
 	if len(repeats) == 0 {
-		t.Fatalf("%d kills, and no write was seen to be repeated: the counting finds nothing; replies: %v", n, w.outcomes)
+		t.Fatalf("%d kills, and no write was seen to be repeated: the counting finds nothing; replies: %v",
+			n, w.outcomes)
 	}
 	t.Logf("seen after %d kills: %s", n, repeats[0])
 }
@@ -55,7 +56,12 @@ func TestHTTP2WouldRepeatWrites(t *testing.T) {
 		// HAProxy 2.6 causes repeated writes already in this case. From 3.0 on (tested by hand),
 		// the separate connection for each write prevents them, so the test does not require them.
 		{"accepted", []string{"    option disable-h2-upgrade\n"}, 10, false},
-		{"and connections reused", []string{"    option disable-h2-upgrade\n", "    option http-server-close\n"}, 40, true},
+		{
+			"and connections reused",
+			[]string{"    option disable-h2-upgrade\n", "    option http-server-close\n"},
+			40,
+			true,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			ctx := within(t, 3*time.Minute)
@@ -69,9 +75,12 @@ func TestHTTP2WouldRepeatWrites(t *testing.T) {
 			w.stop()
 			repeats, executed, sent, err := w.repeats(ctx, p.h.Front)
 			check(t, err)
-			t.Logf("%d writes sent once each by callers of net/http, %d executed; after %d kills %d signs of repeats, first %q; replies %v, by protocol %v", sent, executed, n, len(repeats), first(repeats), w.outcomes, w.carried)
+			t.Logf("%d writes sent once each by callers of net/http, %d executed; "+
+				"after %d kills %d signs of repeats, first %q; replies %v, by protocol %v",
+				sent, executed, n, len(repeats), first(repeats), w.outcomes, w.carried)
 			if w.carried["HTTP/2.0"] == 0 || len(w.carried) != 1 || w.refused > 0 {
-				t.Errorf("replies by protocol: %v, %d connections refused: HTTP/2 was to be spoken, and nothing else", w.carried, w.refused)
+				t.Errorf("replies by protocol: %v, %d connections refused: HTTP/2 was to be spoken, and nothing else",
+					w.carried, w.refused)
 			}
 			if test.repeats && len(repeats) == 0 {
 				t.Errorf("no write was repeated: the trap is gone, or the counting finds nothing")

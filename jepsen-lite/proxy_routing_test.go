@@ -30,9 +30,17 @@ type routingRun struct {
 	replies map[string]*cluster.Reply
 }
 
-func (p *haproxyCluster) newRoutingRun(ctx context.Context, t *testing.T, name string, row func(slot int) string) *routingRun {
+func (p *haproxyCluster) newRoutingRun(
+	ctx context.Context, t *testing.T, name string, row func(slot int) string,
+) *routingRun {
 	t.Helper()
-	return &routingRun{name: name, row: row, leaders: p.leaders(ctx, t), sent: map[string]routingCheck{}, replies: map[string]*cluster.Reply{}}
+	return &routingRun{
+		name:    name,
+		row:     row,
+		leaders: p.leaders(ctx, t),
+		sent:    map[string]routingCheck{},
+		replies: map[string]*cluster.Reply{},
+	}
 }
 
 // leaders returns the leaders of all shards as the nodes report them, independently of HAProxy.
@@ -75,7 +83,8 @@ func (run *routingRun) one(t *testing.T, client *rawClient, k routingCheck) erro
 	case k.outcome != "" && reply.Outcome() != k.outcome:
 		run.complain(t, "%s %.100s: %s, want %s", k.method, k.target, reply, k.outcome)
 	case !reply.Outcome().Valid() || reply.Header.Get(wire.HeaderRequestID) != id:
-		run.complain(t, "%s %.100s: %s has no outcome, or not the request's id: %v", k.method, k.target, reply, reply.Header)
+		run.complain(t, "%s %.100s: %s has no outcome, or not the request's id: %v",
+			k.method, k.target, reply, reply.Header)
 	case k.key != "" && shard != "" && shard != strconv.Itoa(int(k.key[len(k.key)-1])%3):
 		run.complain(t, "%s %.100s: answered by shard %s", k.method, k.target, shard)
 	}
@@ -221,7 +230,8 @@ func TestHAProxyRouting(t *testing.T) {
 	}
 	run.judge(ctx, t, p.h)
 	writes, reads := run.spread()
-	t.Logf("%d requests through HAProxy in %s: %d wrong; leaders %v; writes executed by %v, reads by %v", run.n.Load(), time.Since(start).Round(time.Millisecond), run.wrong.Load(), run.leaders, writes, reads)
+	t.Logf("%d requests through HAProxy in %s: %d wrong; leaders %v; writes executed by %v, reads by %v",
+		run.n.Load(), time.Since(start).Round(time.Millisecond), run.wrong.Load(), run.leaders, writes, reads)
 	if run.n.Load() < 4000 {
 		t.Errorf("only %d checks", run.n.Load())
 	}

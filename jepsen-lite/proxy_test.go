@@ -141,14 +141,16 @@ func TestHAProxyWithoutRouter(t *testing.T) {
 		if err := h.Alive(); err != nil {
 			return err
 		}
-		if reply, err = h.Front.Put(ctx, "early", "bird", wire.HeaderRequestID, "early-1"); err == nil && !strings.Contains(string(reply.Body), "early-1") {
+		reply, err = h.Front.Put(ctx, "early", "bird", wire.HeaderRequestID, "early-1")
+		if err == nil && !strings.Contains(string(reply.Body), "early-1") {
 			// Servers count as up until the first health check.
 			return fmt.Errorf("no request id in the body of %s", reply)
 		}
 		return err
 	}))
 	problem := wantProblem(t, reply, http.StatusServiceUnavailable, wire.NotApplied)
-	if problem.Request != "early-1" || reply.Header.Get(wire.HeaderRequestID) != "early-1" || reply.Header.Get("Retry-After") != "1" {
+	if problem.Request != "early-1" || reply.Header.Get(wire.HeaderRequestID) != "early-1" ||
+		reply.Header.Get("Retry-After") != "1" {
 		t.Errorf("%s, headers %v: want the request id and Retry-After", reply, reply.Header)
 	}
 	repeated, failed := h.Front.Put(ctx, "early", "bird", wire.HeaderIdempotencyKey, "early")

@@ -34,7 +34,12 @@ func TestHAProxyTerminatesTLS(t *testing.T) {
 	p.start(ctx, t)
 	_, port, _ := net.SplitHostPort(address)
 	connect := func(token string) *client.Client {
-		kv, err := client.New(client.Config{Endpoints: []string{"https://localhost:" + port}, Token: token, TLS: &tls.Config{RootCAs: authority}, Timeout: 20 * time.Second})
+		kv, err := client.New(client.Config{
+			Endpoints: []string{"https://localhost:" + port},
+			Token:     token,
+			TLS:       &tls.Config{RootCAs: authority},
+			Timeout:   20 * time.Second,
+		})
 		check(t, err)
 		t.Cleanup(func() { _ = kv.Close() })
 		return kv
@@ -46,9 +51,18 @@ func TestHAProxyTerminatesTLS(t *testing.T) {
 	_, err = app.Put(ctx, "app:a", []byte("1"))
 	check(t, err)
 	for name, call := range map[string]func() error{
-		"another key":    func() error { _, err := app.Put(ctx, "other", []byte("1")); return err },
-		"administration": func() error { _, err := app.TransferLeader(ctx, 0, ""); return err },
-		"no token":       func() error { _, err := nobody.Get(ctx, "app:a"); return err },
+		"another key": func() error {
+			_, err := app.Put(ctx, "other", []byte("1"))
+			return err
+		},
+		"administration": func() error {
+			_, err := app.TransferLeader(ctx, 0, "")
+			return err
+		},
+		"no token": func() error {
+			_, err := nobody.Get(ctx, "app:a")
+			return err
+		},
 	} {
 		if err := call(); !errors.Is(err, client.ErrNotAllowed) {
 			t.Errorf("%s: got %v", name, err)

@@ -73,12 +73,17 @@ func watchThrough(ctx context.Context, t *testing.T, url string) *bufio.Scanner 
 // TestEventSourceSurvivesErrorsOfHAProxy: a page of another origin watches before any node runs.
 func TestEventSourceSurvivesErrorsOfHAProxy(t *testing.T) {
 	b := browsertest.Start(t)
-	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!doctype html>") }))
+	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "<!doctype html>")
+	}))
 	defer page.Close()
 	c := newCluster(t, 1, 1, "--allowed-hosts="+page.Listener.Addr().String())
 	h, ctx := newHAProxy(t, c), within(t, 3*time.Minute)
 	check(t, h.Start())
-	check(t, cluster.WaitFor(ctx, "HAProxy", func(ctx context.Context) error { _, err := h.Pid(ctx); return err }))
+	check(t, cluster.WaitFor(ctx, "HAProxy", func(ctx context.Context) error {
+		_, err := h.Pid(ctx)
+		return err
+	}))
 	watch := "http://" + h.Front.API + "/v1/watch?prefix="
 	b.Allow(watch)
 	b.Open(page.URL)

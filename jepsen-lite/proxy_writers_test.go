@@ -97,12 +97,19 @@ func startCountingWriters(ctx context.Context, base string, n int, shards ...wir
 
 // newCountingWriters returns the writers without starting clients.
 func newCountingWriters(base string, n int, shards ...wire.Shard) *countingWriters {
-	c := &countingWriters{acks: map[wire.Shard][]acknowledgedWrite{}, outcomes: map[string]int{}, carried: map[string]int{}}
+	c := &countingWriters{
+		acks:     map[wire.Shard][]acknowledgedWrite{},
+		outcomes: map[string]int{},
+		carried:  map[string]int{},
+	}
 	for i := range n {
 		w := &countingWriter{name: fmt.Sprintf("w%d", i), base: base}
 		for _, shard := range shards {
 			last := byte(3*(i+1)) + byte(shard) // one slot for each writer and shard, from slot 3 on
-			w.keys = append(w.keys, &countedKey{key: fmt.Sprintf("count-%s-%%%02X", w.name, last), shard: wire.Shard(last) % 3})
+			w.keys = append(w.keys, &countedKey{
+				key:   fmt.Sprintf("count-%s-%%%02X", w.name, last),
+				shard: wire.Shard(last) % 3,
+			})
 		}
 		c.writers = append(c.writers, w)
 	}
@@ -125,7 +132,9 @@ func (c *countingWriters) start(ctx context.Context) {
 }
 
 // write sends a write once and records its outcome.
-func (c *countingWriters) write(ctx context.Context, w *countingWriter, client *http.Client, k *countedKey, number int) {
+func (c *countingWriters) write(
+	ctx context.Context, w *countingWriter, client *http.Client, k *countedKey, number int,
+) {
 	start := time.Now()
 	status, protocol, outcome, value := w.increment(ctx, client, k.key, fmt.Sprintf("%s-%d", w.name, number))
 	if client == w.knock && protocol == "" {
@@ -172,7 +181,8 @@ func (k *countedKey) count(value uint64, name string, number int) {
 		return
 	}
 	if k.repeated == "" {
-		k.repeated = fmt.Sprintf("write %d of %s to %s: value %d, %d others executed since the last acknowledged one where at most %d can have been", number, name, k.key, value, between, k.maybe)
+		k.repeated = fmt.Sprintf("write %d of %s to %s: value %d, %d others executed since the last acknowledged one "+
+			"where at most %d can have been", number, name, k.key, value, between, k.maybe)
 	}
 	k.beyond += between - k.maybe
 	k.maybe = 0
@@ -185,7 +195,9 @@ const (
 	cutInHTTP2      = "HTTP/2 refused, connection cut"
 )
 
-func (w *countingWriter) increment(ctx context.Context, client *http.Client, key, id string) (status, protocol string, outcome wire.Outcome, value uint64) {
+func (w *countingWriter) increment(
+	ctx context.Context, client *http.Client, key, id string,
+) (status, protocol string, outcome wire.Outcome, value uint64) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.base+"/v1/kv/"+key+"/increment", nil)
 	if err != nil {
 		return err.Error(), "", wire.Unknown, 0
@@ -239,7 +251,8 @@ func (c *countingWriters) anyRepeated() bool {
 // waitAcknowledged waits until n more writes of a shard are acknowledged.
 func (c *countingWriters) waitAcknowledged(ctx context.Context, shard wire.Shard, n int) error {
 	target := c.acknowledged(shard) + n
-	return cluster.WaitFor(ctx, fmt.Sprintf("%d acknowledged writes of shard %d", n, shard), func(context.Context) error {
+	return cluster.WaitFor(ctx, fmt.Sprintf("%d acknowledged writes of shard %d",
+		n, shard), func(context.Context) error {
 		if have := c.acknowledged(shard); have < target {
 			return fmt.Errorf("%d are missing", target-have)
 		}
@@ -266,7 +279,9 @@ func (c *countingWriters) stall(shard wire.Shard, event, until time.Time) (longe
 
 // repeats returns the writes that were executed more often than sent. It uses the values in the
 // replies and the final value of each key.
-func (c *countingWriters) repeats(ctx context.Context, front *cluster.Node) (found []string, executed, sent uint64, err error) {
+func (c *countingWriters) repeats(
+	ctx context.Context, front *cluster.Node,
+) (found []string, executed, sent uint64, err error) {
 	for _, w := range c.writers {
 		for _, k := range w.keys {
 			reply, err := front.Do(ctx, http.MethodGet, "/v1/kv/"+k.key, nil)
@@ -280,7 +295,8 @@ func (c *countingWriters) repeats(ctx context.Context, front *cluster.Node) (fou
 				found = append(found, k.repeated)
 			}
 			if n > k.applied+k.unknown || n < k.applied {
-				found = append(found, fmt.Sprintf("%s: executed %d times; %d acknowledged, %d unknown, %d not applied", k.key, n, k.applied, k.unknown, k.notApplied))
+				found = append(found, fmt.Sprintf("%s: executed %d times; %d acknowledged, %d unknown, %d not applied",
+					k.key, n, k.applied, k.unknown, k.notApplied))
 			}
 		}
 	}

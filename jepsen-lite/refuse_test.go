@@ -47,32 +47,98 @@ func TestStartWithForeignDataIsRefused(t *testing.T) {
 	_, err := n1.Terminate(ctx)
 	check(t, err)
 	stranger := filepath.Join(runDirectory(t), "stranger")
-	check(t, errors.Join(os.Mkdir(stranger, 0o755), os.WriteFile(filepath.Join(stranger, "thesis.txt"), []byte("years of work"), 0o644)))
+	check(t, errors.Join(os.Mkdir(stranger, 0o755),
+		os.WriteFile(filepath.Join(stranger, "thesis.txt"), []byte("years of work"), 0o644)))
 	file := filepath.Join(runDirectory(t), "file")
 	check(t, os.WriteFile(file, []byte("a file"), 0o644))
 
 	for _, r := range []refusedStart{
-		{name: "another cluster's data", node: n1, flags: []string{"--cluster=other"}, want: []string{"--cluster=test", "--cluster=other"}},
+		{
+			name:  "another cluster's data",
+			node:  n1,
+			flags: []string{"--cluster=other"},
+			want:  []string{"--cluster=test", "--cluster=other"},
+		},
 		{name: "another node's data", node: n1, flags: []string{"--name=n7"}, want: []string{"n1", "n7"}},
 		{name: "a replica of another node", node: n1, prepare: exchangeReplica(n2.Data), want: []string{"n2"}},
 		{name: "API port in use", node: n1, flags: []string{"--listen=" + n2.API}, want: []string{n2.API, "in use"}},
-		{name: "peer port in use", node: n1, flags: []string{"--peer-listen=" + n2.Peer}, want: []string{n2.Peer, "in use"}},
-		{name: "peer address not ours", node: n1, flags: []string{"--peer-listen=192.0.2.1:7080"}, want: []string{"192.0.2.1:7080"}},
+		{
+			name:  "peer port in use",
+			node:  n1,
+			flags: []string{"--peer-listen=" + n2.Peer},
+			want:  []string{n2.Peer, "in use"},
+		},
+		{
+			name:  "peer address not ours",
+			node:  n1,
+			flags: []string{"--peer-listen=192.0.2.1:7080"},
+			want:  []string{"192.0.2.1:7080"},
+		},
 		{name: "peer address malformed", node: n1, flags: []string{"--join=nonsense"}, want: []string{"nonsense"}},
-		{name: "foreign directory", node: n1, flags: []string{"--data=" + stranger}, want: []string{stranger, "thesis.txt"}},
+		{
+			name:  "foreign directory",
+			node:  n1,
+			flags: []string{"--data=" + stranger},
+			want:  []string{stranger, "thesis.txt"},
+		},
 		{name: "a file for a directory", node: n1, flags: []string{"--data=" + file}, want: []string{file}},
 		{name: "record gone", node: n1, prepare: removeFile("node.json"), want: []string{"node.json"}},
-		{name: "record garbled", node: n1, prepare: overwrite("node.json", 0, []byte("garbage")), want: []string{"node.json", "corrupt"}},
+		{
+			name:    "record garbled",
+			node:    n1,
+			prepare: overwrite("node.json", 0, []byte("garbage")),
+			want:    []string{"node.json", "corrupt"},
+		},
 		{name: "replica gone", node: n1, prepare: removeDirectory("shard-0"), want: []string{"shard 0", "gone"}},
-		{name: "identity gone", node: n1, prepare: removeFile("shard-0/identity.json"), want: []string{"shard 0", "identity"}},
-		{name: "identity garbled", node: n1, prepare: overwrite("shard-0/identity.json", 0, []byte("garbage")), want: []string{"identity.json", "corrupt"}},
+		{
+			name:    "identity gone",
+			node:    n1,
+			prepare: removeFile("shard-0/identity.json"),
+			want:    []string{"shard 0", "identity"},
+		},
+		{
+			name:    "identity garbled",
+			node:    n1,
+			prepare: overwrite("shard-0/identity.json", 0, []byte("garbage")),
+			want:    []string{"identity.json", "corrupt"},
+		},
 		{name: "log garbled", node: n1, prepare: overwriteAll("*.db"), want: []string{"corrupt"}},
-		{name: "log truncated", node: n1, prepare: truncateAll("*.db"), want: []string{"truncated", "keep this data directory"}},
-		{name: "log gone", node: n1, prepare: removeAll("*.db"), want: []string{"raft.db is gone", "keep this data directory"}},
-		{name: "journal garbled", node: n1, prepare: overwriteAll("journal"), want: []string{"journal", "keep this data directory"}},
-		{name: "journal's frames garbled", node: n1, prepare: overwrite("journal", 8192, bytes.Repeat([]byte{0xA5}, 4<<20)), want: []string{"journal", "keep this data directory"}},
-		{name: "journal truncated", node: n1, prepare: truncateAll("journal"), want: []string{"journal", "keep this data directory"}},
-		{name: "journal gone", node: n1, prepare: removeFile("journal"), want: []string{"journal", "keep this data directory"}},
+		{
+			name:    "log truncated",
+			node:    n1,
+			prepare: truncateAll("*.db"),
+			want:    []string{"truncated", "keep this data directory"},
+		},
+		{
+			name:    "log gone",
+			node:    n1,
+			prepare: removeAll("*.db"),
+			want:    []string{"raft.db is gone", "keep this data directory"},
+		},
+		{
+			name:    "journal garbled",
+			node:    n1,
+			prepare: overwriteAll("journal"),
+			want:    []string{"journal", "keep this data directory"},
+		},
+		{
+			name:    "journal's frames garbled",
+			node:    n1,
+			prepare: overwrite("journal", 8192, bytes.Repeat([]byte{0xA5}, 4<<20)),
+			want:    []string{"journal", "keep this data directory"},
+		},
+		{
+			name:    "journal truncated",
+			node:    n1,
+			prepare: truncateAll("journal"),
+			want:    []string{"journal", "keep this data directory"},
+		},
+		{
+			name:    "journal gone",
+			node:    n1,
+			prepare: removeFile("journal"),
+			want:    []string{"journal", "keep this data directory"},
+		},
 		{name: "snapshots garbled", node: n1, prepare: overwriteAll("state.bin"), want: []string{"snapshot"}},
 	} {
 		t.Run(r.name, func(t *testing.T) { r.run(ctx, t) })
@@ -110,7 +176,7 @@ func (r refusedStart) run(ctx context.Context, t *testing.T) {
 		t.Fatalf("%v\n%s", err, output)
 	}
 	last := lastLine(output)
-	if code == 0 || code == 2 && strings.Contains(output, "goroutine ") || strings.Contains(output, "panic:") {
+	if code == 0 || (code == 2 && strings.Contains(output, "goroutine ")) || strings.Contains(output, "panic:") {
 		t.Errorf("exit code %d:\n%s", code, output)
 	}
 	for _, want := range r.want {
@@ -150,7 +216,8 @@ func hashTree(t *testing.T, path string) string {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(&b, "%s %s %d %x\n", strings.TrimPrefix(name, path), info.Mode()&^0o077, info.Size(), sha256.Sum256(content))
+		fmt.Fprintf(&b, "%s %s %d %x\n",
+			strings.TrimPrefix(name, path), info.Mode()&^0o077, info.Size(), sha256.Sum256(content))
 		return nil
 	}))
 	return b.String()

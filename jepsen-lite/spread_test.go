@@ -56,7 +56,8 @@ func evenSpread(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 		}
 		reply, err := c.Nodes[i%len(c.Nodes)].Put(ctx, string(key), "x")
 		check(t, err)
-		if want := fmt.Sprint(int(key[len(key)-1]) % 3); reply.Status != 201 || reply.Header.Get(wire.HeaderShard) != want {
+		want := fmt.Sprint(int(key[len(key)-1]) % 3)
+		if reply.Status != 201 || reply.Header.Get(wire.HeaderShard) != want {
 			t.Fatalf("put %q: %s, shard %s, want 201 of shard %s", key, reply, reply.Header.Get(wire.HeaderShard), want)
 		}
 	}

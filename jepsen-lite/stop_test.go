@@ -66,7 +66,8 @@ func terminateGracefully(ctx context.Context, t *testing.T, n *cluster.Node) {
 		t.Errorf("%s: answered for at most %s that it is not ready, want more than a second", n.Name, seen)
 		return
 	}
-	t.Logf("%s: answered for %s that it is not ready, ended after %s", n.Name, seen.Round(time.Millisecond), exit.Took.Round(time.Millisecond))
+	t.Logf("%s: answered for %s that it is not ready, ended after %s",
+		n.Name, seen.Round(time.Millisecond), exit.Took.Round(time.Millisecond))
 }
 
 // watchReadiness opens new connections until the port is closed. It returns the time from the last

@@ -58,7 +58,7 @@ func staysWithoutLeader(ctx context.Context, t *testing.T, wiped, last *cluster.
 	defer cancel()
 	for limited.Err() == nil {
 		reply, err := last.Put(limited, "lonely", "x")
-		if err == nil && reply.Outcome() == wire.Applied || last.Leads(ctx, 0) == nil || wiped.Leads(ctx, 0) == nil {
+		if (err == nil && reply.Outcome() == wire.Applied) || last.Leads(ctx, 0) == nil || wiped.Leads(ctx, 0) == nil {
 			t.Fatalf("one of three replicas is left, and it has a leader; a write gets %s, %v", reply, err)
 		}
 	}
@@ -105,7 +105,8 @@ func unreadable(ctx context.Context, t *testing.T, n *cluster.Node) {
 	limited, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	const nobody = 65534
-	code, output, err := n.RunAs(limited, &syscall.Credential{Uid: nobody, Gid: nobody}, "--secret-file="+readableSecret(t))
+	code, output, err := n.RunAs(limited, &syscall.Credential{Uid: nobody, Gid: nobody},
+		"--secret-file="+readableSecret(t))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}

@@ -140,7 +140,12 @@ func TestImportWords(t *testing.T) {
 	words := readWords(t)
 	c := startCluster(t, 3, 3)
 	ctx := within(t, time.Duration(size(3, 20))*time.Minute)
-	importer, err := client.New(client.Config{Endpoints: c.Endpoints(), AutoIdempotency: true, Timeout: 2 * time.Minute, AttemptTimeout: 5 * time.Second})
+	importer, err := client.New(client.Config{
+		Endpoints:       c.Endpoints(),
+		AutoIdempotency: true,
+		Timeout:         2 * time.Minute,
+		AttemptTimeout:  5 * time.Second,
+	})
 	check(t, err)
 	defer importer.Close()
 
@@ -155,14 +160,16 @@ func TestImportWords(t *testing.T) {
 		im.allow(end + quarter/2) // requests continue while the shard has no leader
 		before, after := killAndRestartLeader(ctx, t, c, shard, im)
 		if before == 0 || after == len(words) {
-			t.Fatalf("the kill of shard %d's leader lies outside of the import: %d and %d of %d acknowledged", shard, before, after, len(words))
+			t.Fatalf("the kill of shard %d's leader lies outside of the import: %d and %d of %d acknowledged",
+				shard, before, after, len(words))
 		}
 	}
 	im.allow(len(words))
 	acked, err := im.waitAcked(len(words))
 	check(t, err)
 	im.done.Wait()
-	t.Logf("%d words acknowledged in %s, each shard's leader killed and restarted in between", acked, time.Since(start).Round(time.Millisecond))
+	t.Logf("%d words acknowledged in %s, each shard's leader killed and restarted in between",
+		acked, time.Since(start).Round(time.Millisecond))
 
 	readBackEverywhere(ctx, t, c, words)
 	start = time.Now()
@@ -174,7 +181,9 @@ func TestImportWords(t *testing.T) {
 
 // killAndRestartLeader returns the number of acknowledged words when the leader was killed and when
 // it was ready again.
-func killAndRestartLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard wire.Shard, im *wordImport) (before, after int) {
+func killAndRestartLeader(
+	ctx context.Context, t *testing.T, c *cluster.Cluster, shard wire.Shard, im *wordImport,
+) (before, after int) {
 	t.Helper()
 	leader, err := c.Leader(ctx, shard)
 	check(t, err)
@@ -189,8 +198,10 @@ func killAndRestartLeader(ctx context.Context, t *testing.T, c *cluster.Cluster,
 	check(t, leader.WaitReady(ctx))
 	after, err = im.waitAcked(0)
 	check(t, err)
-	t.Logf("shard %d: leader %s killed at acknowledgement %d, %s leads after %s, %s ready again after %s at acknowledgement %d",
-		shard, leader.Name, before, next.Name, elected.Round(time.Millisecond), leader.Name, time.Since(start).Round(time.Millisecond), after)
+	t.Logf("shard %d: leader %s killed at acknowledgement %d, %s leads after %s, %s ready again after %s at "+
+		"acknowledgement %d",
+		shard, leader.Name, before, next.Name, elected.Round(time.Millisecond), leader.Name,
+		time.Since(start).Round(time.Millisecond), after)
 	return before, after
 }
 
@@ -226,8 +237,10 @@ func readBackEverywhere(ctx context.Context, t *testing.T, c *cluster.Cluster, w
 	if len(want) != 0 {
 		t.Fatalf("the listing lacks %d words", len(want))
 	}
-	t.Logf("%d words right from leaders (%s), from followers (%s) and as a listing (%s)", len(words), fromLeaders.Round(time.Millisecond),
-		fromFollowers.Round(time.Millisecond), (time.Since(start) - fromLeaders - fromFollowers).Round(time.Millisecond))
+	t.Logf("%d words right from leaders (%s), from followers (%s) and as a listing (%s)",
+		len(words), fromLeaders.Round(time.Millisecond),
+		fromFollowers.Round(time.Millisecond),
+		(time.Since(start) - fromLeaders - fromFollowers).Round(time.Millisecond))
 }
 
 // errOtherRole: the value was right, but the receipt names another node or role.

@@ -38,7 +38,13 @@ const padding = 2000
 // startWriters starts n writers that use the endpoints in turn.
 func startWriters(ctx context.Context, t *testing.T, n int, endpoints []string) *writers {
 	t.Helper()
-	w := &writers{values: map[string]string{}, outcomes: map[wire.Outcome]int{}, failures: map[string]int{}, maybe: map[string]string{}, never: map[string]string{}}
+	w := &writers{
+		values:   map[string]string{},
+		outcomes: map[wire.Outcome]int{},
+		failures: map[string]int{},
+		maybe:    map[string]string{},
+		never:    map[string]string{},
+	}
 	for i := range n {
 		turned := append(append([]string{}, endpoints[i%len(endpoints):]...), endpoints[:i%len(endpoints)]...)
 		c, err := client.New(client.Config{Endpoints: turned})
@@ -120,5 +126,6 @@ func (w *writers) verify(ctx context.Context, t *testing.T, endpoints []string) 
 	if found != len(w.values) {
 		t.Errorf("%d acknowledged writes, %d of them are there", len(w.values), found)
 	}
-	t.Logf("%d acknowledged and there, %d unknown of which %d are there, %d refused; failures: %v", found, len(w.maybe), surprises, len(w.never), w.failures)
+	t.Logf("%d acknowledged and there, %d unknown of which %d are there, %d refused; failures: %v",
+		found, len(w.maybe), surprises, len(w.never), w.failures)
 }

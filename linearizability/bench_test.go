@@ -13,13 +13,24 @@ func (c benchCase) String() string {
 }
 
 func (c benchCase) testStore() *testStore {
-	return runStore(storeConfig{seed: 1, clients: c.clients, keys: c.keys, operations: c.operations, reads: 50, loss: c.loss, idempotent: 50, receipts: true})
+	return runStore(storeConfig{
+		seed:       1,
+		clients:    c.clients,
+		keys:       c.keys,
+		operations: c.operations,
+		reads:      50,
+		loss:       c.loss,
+		idempotent: 50,
+		receipts:   true,
+	})
 }
 
 // BenchmarkSearch measures a check without a commit log. In one of six operations the reply has no
 // revision; these are the ones whose order the search has to guess.
 func BenchmarkSearch(b *testing.B) {
-	for _, c := range []benchCase{{10_000, 16, 8, 0}, {10_000, 16, 32, 0}, {10_000, 16, 32, 5}, {100_000, 64, 32, 2}, {2_000, 1, 32, 0}} {
+	for _, c := range []benchCase{
+		{10_000, 16, 8, 0}, {10_000, 16, 32, 0}, {10_000, 16, 32, 5}, {100_000, 64, 32, 2}, {2_000, 1, 32, 0},
+	} {
 		w := c.testStore()
 		b.Run(c.String(), func(b *testing.B) {
 			for b.Loop() {

@@ -88,7 +88,8 @@ func Check(ctx context.Context, history []Operation, opt Options) Report {
 func (r *Report) nothingChecked() {
 	reason := "nothing was checked: the history has no operation"
 	if r.Operations > 0 {
-		reason = fmt.Sprintf("nothing was checked: of %d operations %d say nothing (failed reads, writes that were not applied), %d are reads that asked for less than linearizable",
+		reason = fmt.Sprintf("nothing was checked: of %d operations %d say nothing (failed reads, writes that were "+
+			"not applied), %d are reads that asked for less than linearizable",
 			r.Operations, r.Dropped, r.Weak)
 	}
 	r.Reasons = append(r.Reasons, reason)
@@ -117,7 +118,8 @@ func shortestFirst(byKey map[string]*part) []*part {
 		}
 	}
 	slices.SortFunc(parts, func(a, b *part) int {
-		return cmp.Or(cmp.Compare(len(a.history), len(b.history)), cmp.Compare(len(a.commits), len(b.commits)), cmp.Compare(a.key, b.key))
+		return cmp.Or(cmp.Compare(len(a.history), len(b.history)), cmp.Compare(len(a.commits), len(b.commits)),
+			cmp.Compare(a.key, b.key))
 	})
 	return parts
 }
@@ -147,7 +149,12 @@ func checkAll(ctx context.Context, parts []*part, opt Options) []KeyReport {
 }
 
 func (s searcher) checkKey(ctx context.Context, p *part, committed bool) KeyReport {
-	r := KeyReport{Key: p.key, History: p.history, Reasons: slices.Clip(p.found.violations), visibleAt: p.found.visibleAt}
+	r := KeyReport{
+		Key:       p.key,
+		History:   p.history,
+		Reasons:   slices.Clip(p.found.violations),
+		visibleAt: p.found.visibleAt,
+	}
 	for _, o := range p.history {
 		if o.Outcome == Unknown {
 			r.Unknown++
@@ -170,7 +177,8 @@ func (s searcher) checkKey(ctx context.Context, p *part, committed bool) KeyRepo
 	case Undecided:
 		r.Reasons = append(r.Reasons, s.explain(r.StoppedBy))
 	case Disagreement:
-		r.Reasons = append(r.Reasons, "the order of the commits is a linearization, but the search found that there is none: one of the two methods has a bug")
+		r.Reasons = append(r.Reasons, "the order of the commits is a linearization, but the search found that there "+
+			"is none: one of the two methods has a bug")
 	}
 	return r
 }

@@ -24,10 +24,16 @@ func TestCorrectStoreIsLinearizableByBothMethods(t *testing.T) {
 	}()
 	rapid.Check(t, func(t *rapid.T) {
 		w := runStore(storeConfig{
-			seed: rapid.Uint64().Draw(t, "seed"), clients: rapid.IntRange(1, 16).Draw(t, "clients"), keys: rapid.IntRange(1, 6).Draw(t, "keys"),
-			shards: rapid.IntRange(1, 3).Draw(t, "shards"), operations: rapid.IntRange(1, 150).Draw(t, "operations"), reads: rapid.IntRange(0, 80).Draw(t, "reads"),
-			loss: rapid.IntRange(0, 30).Draw(t, "loss"), idempotent: rapid.IntRange(0, 100).Draw(t, "idempotent"),
-			lists: rapid.IntRange(0, 10).Draw(t, "lists"), receipts: rapid.Bool().Draw(t, "receipts"),
+			seed:       rapid.Uint64().Draw(t, "seed"),
+			clients:    rapid.IntRange(1, 16).Draw(t, "clients"),
+			keys:       rapid.IntRange(1, 6).Draw(t, "keys"),
+			shards:     rapid.IntRange(1, 3).Draw(t, "shards"),
+			operations: rapid.IntRange(1, 150).Draw(t, "operations"),
+			reads:      rapid.IntRange(0, 80).Draw(t, "reads"),
+			loss:       rapid.IntRange(0, 30).Draw(t, "loss"),
+			idempotent: rapid.IntRange(0, 100).Draw(t, "idempotent"),
+			lists:      rapid.IntRange(0, 10).Draw(t, "lists"),
+			receipts:   rapid.Bool().Draw(t, "receipts"),
 		})
 		for i := range w.history {
 			o := &w.history[i]
@@ -106,9 +112,16 @@ func TestInjectedDefectsAreFoundOrHarmless(t *testing.T) {
 	for !enough() { // runs in which the defect did not happen don't count
 		rapid.Check(t, func(t *rapid.T) {
 			w := runStore(storeConfig{
-				seed: rapid.Uint64().Draw(t, "seed"), clients: rapid.IntRange(1, 4).Draw(t, "clients"), keys: rapid.IntRange(1, 2).Draw(t, "keys"),
-				operations: rapid.IntRange(3, 10).Draw(t, "operations"), reads: 40, loss: 5, idempotent: 30, receipts: rapid.Bool().Draw(t, "receipts"),
-				defect: rapid.SampledFrom(defects).Draw(t, "defect"), nth: rapid.IntRange(0, 3).Draw(t, "nth"),
+				seed:       rapid.Uint64().Draw(t, "seed"),
+				clients:    rapid.IntRange(1, 4).Draw(t, "clients"),
+				keys:       rapid.IntRange(1, 2).Draw(t, "keys"),
+				operations: rapid.IntRange(3, 10).Draw(t, "operations"),
+				reads:      40,
+				loss:       5,
+				idempotent: 30,
+				receipts:   rapid.Bool().Draw(t, "receipts"),
+				defect:     rapid.SampledFrom(defects).Draw(t, "defect"),
+				nth:        rapid.IntRange(0, 3).Draw(t, "nth"),
 			})
 			if !w.fired {
 				return
@@ -119,7 +132,8 @@ func TestInjectedDefectsAreFoundOrHarmless(t *testing.T) {
 	}
 	for _, d := range defects {
 		f := count[d]
-		t.Logf("%-16s %4d runs: no linearization %4d, flagged by the search %4d, by the replay %4d", d, f.fired, f.brute, f.search, f.replay)
+		t.Logf("%-16s %4d runs: no linearization %4d, flagged by the search %4d, by the replay %4d",
+			d, f.fired, f.brute, f.search, f.replay)
 		if f.search < 8 || f.replay < 8 {
 			t.Errorf("%s: too few to prove anything", d)
 		}
@@ -148,7 +162,8 @@ func checkDefect(t *rapid.T, w *testStore, f *defectCount) {
 			problem = "the methods disagree"
 		}
 		if problem != "" {
-			t.Fatalf("%s: key %q, linearizable: %v, search %s, replay %s %v\n%s", problem, k.Key, linearizable, k.Search, k.Replay, k.Reasons, dump(w))
+			t.Fatalf("%s: key %q, linearizable: %v, search %s, replay %s %v\n%s",
+				problem, k.Key, linearizable, k.Search, k.Replay, k.Reasons, dump(w))
 		}
 	}
 	f.fired++
@@ -171,7 +186,8 @@ func contradicts(k KeyReport) bool {
 		if o.Input.IdempotencyKey == "" || o.Output.Result == "" {
 			continue
 		}
-		if f, known := first[o.Input.IdempotencyKey]; known && fmt.Sprint(f.Output, f.Input) != fmt.Sprint(o.Output, o.Input) {
+		f, known := first[o.Input.IdempotencyKey]
+		if known && fmt.Sprint(f.Output, f.Input) != fmt.Sprint(o.Output, o.Input) {
 			return true
 		}
 		first[o.Input.IdempotencyKey] = o

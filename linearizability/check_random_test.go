@@ -18,13 +18,17 @@ func drawHistory(t *rapid.T, maximum int) []Operation {
 	for i := range n {
 		moment := int64(i) * 10
 		o := Operation{
-			Key: "k", Client: i, Node: "n0", Kind: rapid.SampledFrom([]Kind{Put, Create, Update, CAS, Delete, Get}).Draw(t, "kind"),
-			Call: moment - rapid.Int64Range(0, 30).Draw(t, "before"), Return: moment + rapid.Int64Range(0, 30).Draw(t, "after"),
+			Key:    "k",
+			Client: i,
+			Node:   "n0",
+			Kind:   rapid.SampledFrom([]Kind{Put, Create, Update, CAS, Delete, Get}).Draw(t, "kind"),
+			Call:   moment - rapid.Int64Range(0, 30).Draw(t, "before"),
+			Return: moment + rapid.Int64Range(0, 30).Draw(t, "after"),
 		}
 		if o.Kind != Get && o.Kind != Delete {
 			o.Input.Value = fmt.Sprint("v", i)
 		}
-		if o.Kind == CAS || o.Kind == Delete && rapid.Bool().Draw(t, "conditional") {
+		if o.Kind == CAS || (o.Kind == Delete && rapid.Bool().Draw(t, "conditional")) {
 			// mostly right
 			o.Input.Revision = max(1, s.revision+rapid.Uint64Range(0, 3).Draw(t, "off")/3)
 		}
@@ -65,7 +69,8 @@ func (s concrete) run(o *Operation, gap uint64) concrete {
 	case o.Kind == Delete && !s.present && !conditional:
 		o.Output = Output{Result: Absent}
 		return s
-	case o.Kind == Create && s.present, o.Kind == Update && !s.present, conditional && (!s.present || s.revision != o.Input.Revision):
+	case o.Kind == Create && s.present, o.Kind == Update && !s.present,
+		conditional && (!s.present || s.revision != o.Input.Revision):
 		o.Output = refusal
 		return s
 	}

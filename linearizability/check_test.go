@@ -73,40 +73,125 @@ var cases = []struct {
 }{
 	{"write then read", Linearizable, []Operation{at(1, 2, put("a", 1)), at(3, 4, read("a", 1))}},
 	{"absent at first", Linearizable, []Operation{at(1, 2, getAbsent()), at(3, 4, put("a", 1))}},
-	{"a concurrent write can be seen or not", Linearizable, []Operation{at(1, 9, put("a", 1)), at(2, 3, getAbsent()), at(4, 5, read("a", 1))}},
+	{
+		"a concurrent write can be seen or not",
+		Linearizable,
+		[]Operation{at(1, 9, put("a", 1)), at(2, 3, getAbsent()), at(4, 5, read("a", 1))},
+	},
 	{"touching intervals overlap", Linearizable, []Operation{at(1, 2, put("a", 1)), at(2, 3, getAbsent())}},
-	{"revisions with gaps", Linearizable, []Operation{at(1, 2, put("a", 7)), at(3, 4, put("b", 12)), at(5, 6, read("b", 12))}},
+	{
+		"revisions with gaps",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 7)), at(3, 4, put("b", 12)), at(5, 6, read("b", 12))},
+	},
 	{"lost put seen", Linearizable, []Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(5, 6, read("b", 3))}},
-	{"lost put seen late", Linearizable, []Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(5, 6, read("a", 1)), at(7, 8, read("b", 2))}},
-	{"lost put never seen", Linearizable, []Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(5, 6, put("c", 2)), at(7, 8, read("c", 2))}},
-	{"lost put before a known revision", Linearizable, []Operation{lost(1, put("a", 0)), at(3, 4, put("b", 2)), at(5, 6, read("b", 2))}},
-	{"lost cas applied", Linearizable, []Operation{at(1, 2, put("a", 1)), lost(3, cas("b", 1, 0)), at(5, 6, read("b", 2))}},
-	{"refusals have the revision", Linearizable, []Operation{at(1, 2, put("a", 1)), at(3, 4, refused(cas("b", 9, 0), 1)), at(5, 6, refused(create("c", 0), 1))}},
-	{"refused when absent", Linearizable, []Operation{at(1, 2, refused(update("a", 0), 0)), at(3, 4, refused(cas("a", 4, 0), 0)), at(5, 6, deleteAbsent())}},
-	{"delete without revision", Linearizable, []Operation{at(1, 2, put("a", 1)), at(3, 4, del(0)), at(5, 6, getAbsent()), at(7, 8, create("b", 3))}},
-	{"two cas, one wins", Linearizable, []Operation{at(1, 2, put("a", 1)), at(3, 9, cas("b", 1, 2)), at(3, 9, refused(cas("c", 1, 0), 2))}},
-	{"cas pins a lost write's revision", Linearizable, []Operation{lost(1, put("a", 0)), at(2, 3, cas("b", 4, 5)), at(4, 5, read("b", 5))}},
+	{
+		"lost put seen late",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(5, 6, read("a", 1)), at(7, 8, read("b", 2))},
+	},
+	{
+		"lost put never seen",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(5, 6, put("c", 2)), at(7, 8, read("c", 2))},
+	},
+	{
+		"lost put before a known revision",
+		Linearizable,
+		[]Operation{lost(1, put("a", 0)), at(3, 4, put("b", 2)), at(5, 6, read("b", 2))},
+	},
+	{
+		"lost cas applied",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 1)), lost(3, cas("b", 1, 0)), at(5, 6, read("b", 2))},
+	},
+	{
+		"refusals have the revision",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 4, refused(cas("b", 9, 0), 1)), at(5, 6, refused(create("c", 0), 1))},
+	},
+	{
+		"refused when absent",
+		Linearizable,
+		[]Operation{
+			at(1, 2, refused(update("a", 0), 0)), at(3, 4, refused(cas("a", 4, 0), 0)), at(5, 6, deleteAbsent()),
+		},
+	},
+	{
+		"delete without revision",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 4, del(0)), at(5, 6, getAbsent()), at(7, 8, create("b", 3))},
+	},
+	{
+		"two cas, one wins",
+		Linearizable,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 9, cas("b", 1, 2)), at(3, 9, refused(cas("c", 1, 0), 2))},
+	},
+	{
+		"cas pins a lost write's revision",
+		Linearizable,
+		[]Operation{lost(1, put("a", 0)), at(2, 3, cas("b", 4, 5)), at(4, 5, read("b", 5))},
+	},
 
 	{"stale read", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, put("b", 2)), at(5, 6, read("a", 1))}},
-	{"reads go back", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 20, put("b", 2)), at(4, 5, read("b", 2)), at(6, 7, read("a", 1))}},
+	{
+		"reads go back",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 20, put("b", 2)), at(4, 5, read("b", 2)), at(6, 7, read("a", 1))},
+	},
 	{"lost acknowledged write", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, getAbsent())}},
-	{"write executed twice", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, put("b", 2)), at(5, 6, read("a", 3))}},
-	{"write executed twice, seen by revision only", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, read("a", 2))}},
-	{"lost put executed twice", Violation, []Operation{lost(1, put("a", 0)), at(2, 3, read("a", 1)), at(4, 5, read("a", 2))}},
+	{
+		"write executed twice",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 4, put("b", 2)), at(5, 6, read("a", 3))},
+	},
+	{
+		"write executed twice, seen by revision only",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 4, read("a", 2))},
+	},
+	{
+		"lost put executed twice",
+		Violation,
+		[]Operation{lost(1, put("a", 0)), at(2, 3, read("a", 1)), at(4, 5, read("a", 2))},
+	},
 	{"phantom value", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, read("z", 1))}},
 	{"read before the write was called", Violation, []Operation{at(1, 2, read("a", 1)), at(3, 4, put("a", 1))}},
 	{"wrong revision", Violation, []Operation{at(1, 2, put("a", 5)), at(3, 4, read("a", 4))}},
 	{"revision used twice", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, put("b", 1))}},
 	{"revision goes back", Violation, []Operation{at(1, 2, put("a", 5)), at(3, 4, put("b", 4))}},
-	{"no revision left for a lost put", Violation, []Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(4, 5, read("b", 2)), at(6, 7, put("c", 2))}},
-	{"two cas both win", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 9, cas("b", 1, 2)), at(3, 9, cas("c", 1, 3))}},
+	{
+		"no revision left for a lost put",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), lost(3, put("b", 0)), at(4, 5, read("b", 2)), at(6, 7, put("c", 2))},
+	},
+	{
+		"two cas both win",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 9, cas("b", 1, 2)), at(3, 9, cas("c", 1, 3))},
+	},
 	{"two creates both win", Violation, []Operation{at(1, 9, create("a", 1)), at(1, 9, create("b", 2))}},
 	{"update of an absent key", Violation, []Operation{at(1, 2, update("a", 1))}},
 	{"delete of an absent key", Violation, []Operation{at(1, 2, del(1))}},
-	{"refused although the condition held", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, refused(cas("b", 1, 0), 1))}},
-	{"refused with a stale revision", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, put("b", 2)), at(5, 6, refused(cas("c", 9, 0), 1))}},
+	{
+		"refused although the condition held",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 4, refused(cas("b", 1, 0), 1))},
+	},
+	{
+		"refused with a stale revision",
+		Violation,
+		[]Operation{at(1, 2, put("a", 1)), at(3, 4, put("b", 2)), at(5, 6, refused(cas("c", 9, 0), 1))},
+	},
 	{"delete undone", Violation, []Operation{at(1, 2, put("a", 1)), at(3, 4, del(2)), at(5, 6, read("a", 1))}},
-	{"not applied but seen", Violation, []Operation{at(1, 2, Operation{Kind: Put, Input: Input{Value: "a"}, Outcome: NotApplied}), at(3, 4, read("a", 1))}},
+	{
+		"not applied but seen",
+		Violation,
+		[]Operation{
+			at(1, 2, Operation{Kind: Put, Input: Input{Value: "a"}, Outcome: NotApplied}),
+			at(3, 4, read("a", 1)),
+		},
+	},
 }
 
 func TestCheckSmallHistories(t *testing.T) {
@@ -149,8 +234,18 @@ func TestHistoryWithoutCheckedOperationIsUndecided(t *testing.T) {
 	}{
 		{"empty", nil, nil, Undecided, "nothing was checked: the history has no operation"},
 		{"empty, and nothing committed", nil, []Commit{}, Undecided, "has no operation"},
-		{"no results", []Operation{at(1, 2, failed), at(1, 2, weak), at(1, 2, refusedWrite)}, nil, Undecided, "of 3 operations 2 say nothing (failed reads, writes that were not applied), 1 are reads that asked for less"},
-		{"no results, but committed", []Operation{at(1, 2, refusedWrite)}, []Commit{commitAt(1, put("", 1))}, Violation, "of 1 operations 1 say nothing"},
+		{
+			"no results",
+			[]Operation{at(1, 2, failed), at(1, 2, weak), at(1, 2, refusedWrite)},
+			nil,
+			Undecided,
+			"of 3 operations 2 say nothing (failed reads, writes that were not applied), " +
+				"1 are reads that asked for less",
+		},
+		{
+			"no results, but committed", []Operation{at(1, 2, refusedWrite)}, []Commit{commitAt(1, put("", 1))},
+			Violation, "of 1 operations 1 say nothing",
+		},
 		{"one", []Operation{at(1, 2, failed), at(1, 2, getAbsent())}, nil, Linearizable, ""},
 	} {
 		report := Check(context.Background(), c.history, Options{Commits: c.commits})
@@ -158,7 +253,8 @@ func TestHistoryWithoutCheckedOperationIsUndecided(t *testing.T) {
 		if err := report.WriteSummary(&text); err != nil {
 			t.Fatal(err)
 		}
-		if report.Verdict != c.want || !strings.Contains(text.String(), c.reason) || (len(report.Reasons) == 0) != (c.reason == "") {
+		if report.Verdict != c.want || !strings.Contains(text.String(), c.reason) ||
+			(len(report.Reasons) == 0) != (c.reason == "") {
 			t.Errorf("%s: %s, want %s and %q:\n%s", c.name, report.Verdict, c.want, c.reason, &text)
 		}
 	}
@@ -183,7 +279,8 @@ func TestUndecidedNamesTheLimit(t *testing.T) {
 		{"canceled", over, Options{}, Canceled, "canceled"},
 	} {
 		k := Check(c.ctx, history, c.opt).Keys[0]
-		if k.Verdict != Undecided || k.StoppedBy != c.limit || !strings.Contains(strings.Join(k.Reasons, "\n"), c.reason) {
+		if k.Verdict != Undecided || k.StoppedBy != c.limit ||
+			!strings.Contains(strings.Join(k.Reasons, "\n"), c.reason) {
 			t.Errorf("%s: %s, stopped by %q: %q", c.name, k.Verdict, k.StoppedBy, k.Reasons)
 		}
 	}
@@ -191,7 +288,8 @@ func TestUndecidedNamesTheLimit(t *testing.T) {
 	if got := shared.explain(MemoryLimit); !strings.Contains(got, "its share of 4 MiB for 4 keys at once") {
 		t.Error(got)
 	}
-	if k := Check(context.Background(), []Operation{at(1, 2, getAbsent())}, Options{}).Keys[0]; k.StoppedBy != "" || k.Reasons != nil {
+	k := Check(context.Background(), []Operation{at(1, 2, getAbsent())}, Options{}).Keys[0]
+	if k.StoppedBy != "" || k.Reasons != nil {
 		t.Errorf("linearizable, and yet %q, %q", k.StoppedBy, k.Reasons)
 	}
 }
@@ -205,7 +303,9 @@ func TestShortestViolationComesFirst(t *testing.T) {
 	}
 	var all []Operation
 	all = append(all, rekey("good", at(1, 2, put("a", 1)))...)
-	all = append(all, rekey("large", at(1, 2, put("a", 1)), at(3, 4, read("a", 1)), at(5, 6, read("z", 1)), at(7, 8, read("a", 1)))...)
+	all = append(all,
+		rekey("large", at(1, 2, put("a", 1)), at(3, 4, read("a", 1)), at(5, 6, read("z", 1)),
+			at(7, 8, read("a", 1)))...)
 	all = append(all, rekey("small", at(1, 2, put("a", 1)), at(3, 4, getAbsent()))...)
 	weak := at(9, 10, read("stale", 1))
 	weak.Input.Consistency = "stale"
@@ -228,26 +328,34 @@ func TestShortestViolationComesFirst(t *testing.T) {
 	if err := report.WriteSummary(&text); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"violation: 7 of 10 operations checked (2 say nothing, 1 weak reads) on 3 keys", `key "small"`, `put("a") -> ok@1`, `get() -> absent`} {
+	for _, want := range []string{
+		"violation: 7 of 10 operations checked (2 say nothing, 1 weak reads) on 3 keys",
+		`key "small"`,
+		`put("a") -> ok@1`,
+		`get() -> absent`,
+	} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, &text)
 		}
 	}
-	if strings.Index(text.String(), `"small"`) > strings.Index(text.String(), `"large"`) || strings.Contains(text.String(), `key "good"`) {
+	if strings.Index(text.String(), `"small"`) > strings.Index(text.String(), `"large"`) ||
+		strings.Contains(text.String(), `key "good"`) {
 		t.Errorf("wrong order or too much:\n%s", &text)
 	}
 }
 
 func TestPrefixKeepsPendingOperations(t *testing.T) {
 	history := []Operation{
-		at(1, 2, put("a", 1)), at(3, 20, put("b", 2)), at(4, 5, read("b", 2)), at(6, 7, read("a", 1)), at(8, 9, read("b", 2)),
+		at(1, 2, put("a", 1)), at(3, 20, put("b", 2)), at(4, 5, read("b", 2)), at(6, 7, read("a", 1)),
+		at(8, 9, read("b", 2)),
 	}
 	prefix := Check(context.Background(), history, Options{}).Keys[0].Prefix
 	var text []string
 	for _, o := range prefix {
 		text = append(text, o.String())
 	}
-	if got, want := strings.Join(text, "; "), `put("a") -> ok@1; put("b") -> unknown; get() -> "b"@2; get() -> "a"@1`; got != want {
+	got, want := strings.Join(text, "; "), `put("a") -> ok@1; put("b") -> unknown; get() -> "b"@2; get() -> "a"@1`
+	if got != want {
 		t.Errorf("prefix %s\nwant   %s", got, want)
 	}
 }
@@ -283,7 +391,8 @@ func TestTimeLimitGivesUndecided(t *testing.T) {
 		t.Errorf("got %s, %+v", report.Verdict, report.Keys)
 	}
 	var text strings.Builder
-	if err := report.WriteSummary(&text); err != nil || !strings.Contains(text.String(), "0 keys in violation, 1 undecided, 1 linearizable") {
+	err := report.WriteSummary(&text)
+	if err != nil || !strings.Contains(text.String(), "0 keys in violation, 1 undecided, 1 linearizable") {
 		t.Errorf("summary: %v\n%s", err, &text)
 	}
 	done, cancel := context.WithCancel(context.Background())

@@ -83,7 +83,14 @@ type commitJSON struct {
 
 // MarshalJSON writes the line of the commit log format, without the line feed.
 func (c Commit) MarshalJSON() ([]byte, error) {
-	j := commitJSON{Shard: c.Shard, Index: &c.Index, Position: c.Position, Epoch: c.Epoch, Op: c.Kind, Replayed: c.Replayed}
+	j := commitJSON{
+		Shard:    c.Shard,
+		Index:    &c.Index,
+		Position: c.Position,
+		Epoch:    c.Epoch,
+		Op:       c.Kind,
+		Replayed: c.Replayed,
+	}
 	j.Key, j.KeyBase64 = format.TextOrBase64(c.Key, true)
 	j.Input, j.Output = marshalInput(c.Input), marshalOutput(c.Output)
 	return json.Marshal(j)

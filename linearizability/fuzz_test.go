@@ -13,7 +13,18 @@ import (
 // run forever, and the two methods must not contradict each other.
 func FuzzCheck(f *testing.F) {
 	for i, d := range append([]defect{""}, defects...) {
-		w := runStore(storeConfig{seed: uint64(i), clients: 3, keys: 2, operations: 12, reads: 40, loss: 10, idempotent: 40, lists: 10, receipts: true, defect: d})
+		w := runStore(storeConfig{
+			seed:       uint64(i),
+			clients:    3,
+			keys:       2,
+			operations: 12,
+			reads:      40,
+			loss:       10,
+			idempotent: 40,
+			lists:      10,
+			receipts:   true,
+			defect:     d,
+		})
 		history, commits := w.files(f)
 		f.Add(history, commits)
 	}
@@ -31,7 +42,13 @@ func FuzzCheck(f *testing.F) {
 		if err != nil {
 			return
 		}
-		opt := Options{Model: h.Model, MaxMemory: 1 << 20, Timeout: 10 * time.Second, Workers: 1, Commits: append([]Commit{}, commits...)}
+		opt := Options{
+			Model:     h.Model,
+			MaxMemory: 1 << 20,
+			Timeout:   10 * time.Second,
+			Workers:   1,
+			Commits:   append([]Commit{}, commits...),
+		}
 		r := Check(context.Background(), h.Operations, opt)
 		if r.Verdict == Disagreement {
 			t.Fatalf("%+v", r.Keys[0])

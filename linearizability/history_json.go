@@ -65,7 +65,14 @@ type joiner struct{ format.Joiner }
 
 // MarshalJSON writes the line of the history format, without the line feed.
 func (o Operation) MarshalJSON() ([]byte, error) {
-	j := operationJSON{Op: o.Kind, Outcome: o.Outcome, Call: &o.Call, Client: o.Client, Node: o.Node, Receipt: o.Receipt}
+	j := operationJSON{
+		Op:      o.Kind,
+		Outcome: o.Outcome,
+		Call:    &o.Call,
+		Client:  o.Client,
+		Node:    o.Node,
+		Receipt: o.Receipt,
+	}
 	j.Key, j.KeyBase64 = format.TextOrBase64(o.Key, o.Kind != List)
 	j.Input, j.Output = marshalInput(o.Input), marshalOutput(o.Output)
 	if l := o.Listing; l != nil {
@@ -104,9 +111,12 @@ func marshalOutput(o Output) outputJSON {
 
 func (j *joiner) input(i inputJSON) Input {
 	return Input{
-		Value: j.Join("input.value", i.Value, i.ValueBase64), Revision: i.Revision,
-		Expected: j.Join("input.expected", i.Expected, i.ExpectedBase64), ByValue: i.Expected != nil || i.ExpectedBase64 != nil,
-		IdempotencyKey: i.IdempotencyKey, Consistency: i.Consistency,
+		Value:          j.Join("input.value", i.Value, i.ValueBase64),
+		Revision:       i.Revision,
+		Expected:       j.Join("input.expected", i.Expected, i.ExpectedBase64),
+		ByValue:        i.Expected != nil || i.ExpectedBase64 != nil,
+		IdempotencyKey: i.IdempotencyKey,
+		Consistency:    i.Consistency,
 	}
 }
 
@@ -123,17 +133,25 @@ func (j *joiner) output(o outputJSON) Output {
 func (o *outputJSON) lacksRevision() bool { return o.Result == PreconditionFailed && o.Revision == nil }
 
 func errLacksRevision(m Model) error {
-	return fmt.Errorf("result %s needs output.revision in the model %s: the current one, 0 if the key was absent%s", PreconditionFailed, m, registerHint)
+	return fmt.Errorf("result %s needs output.revision in the model %s: the current one, 0 if the key was absent%s",
+		PreconditionFailed, m, registerHint)
 }
 
 func (j *joiner) listing(i inputJSON, o outputJSON) *Listing {
-	l := &Listing{More: o.More, Snapshot: i.Snapshot, Prefix: j.Join("input.prefix", i.Prefix, i.PrefixBase64), After: j.Join("input.after", i.After, i.AfterBase64)}
+	l := &Listing{
+		More:     o.More,
+		Snapshot: i.Snapshot,
+		Prefix:   j.Join("input.prefix", i.Prefix, i.PrefixBase64),
+		After:    j.Join("input.after", i.After, i.AfterBase64),
+	}
 	for _, item := range o.Items {
 		if item.Key == nil && item.KeyBase64 == nil && j.Err == nil {
 			j.Err = errors.New("a listed item without a key")
 		}
 		l.Items = append(l.Items, Item{
-			Key: j.Join("output.items.key", item.Key, item.KeyBase64), Value: j.Join("output.items.value", item.Value, item.ValueBase64), Revision: item.Revision,
+			Key:      j.Join("output.items.key", item.Key, item.KeyBase64),
+			Value:    j.Join("output.items.value", item.Value, item.ValueBase64),
+			Revision: item.Revision,
 		})
 	}
 	return l
@@ -178,10 +196,13 @@ func decodeOperation(b []byte) (o Operation, lacksRevision bool, err error) {
 	}
 	switch unknown := o.Outcome == Unknown; {
 	case unknown && in.Return != nil:
-		return o, false, errors.New("an operation of unknown outcome has no return, it may take effect at any time after its call: leave it out")
+		return o, false, errors.New(
+			"an operation of unknown outcome has no return, it may take effect at any time after its call: " +
+				"leave it out")
 	case unknown:
 	case in.Return == nil:
-		return o, false, fmt.Errorf("outcome %s needs return: when the operation came back, in nanoseconds", format.Quote(string(o.Outcome)))
+		return o, false, fmt.Errorf("outcome %s needs return: when the operation came back, in nanoseconds",
+			format.Quote(string(o.Outcome)))
 	default:
 		o.Return = *in.Return
 	}
@@ -194,10 +215,11 @@ const (
 	annotationShape format.Shape = "kind text node start end"
 	operationShape  format.Shape = "op key key_base64 input output outcome call return client node receipt"
 	commitShape     format.Shape = "shard index position epoch op key key_base64 input output replayed"
-	inputShape      format.Shape = "value value_base64 revision expected expected_base64 idempotency_key consistency prefix prefix_base64 after after_base64 snapshot"
-	outputShape     format.Shape = "result value value_base64 revision items more"
-	itemShape       format.Shape = "key key_base64 value value_base64 revision"
-	receiptShape    format.Shape = "shard epoch term index consistency"
+	inputShape      format.Shape = "value value_base64 revision expected expected_base64 idempotency_key consistency " +
+		"prefix prefix_base64 after after_base64 snapshot"
+	outputShape  format.Shape = "result value value_base64 revision items more"
+	itemShape    format.Shape = "key key_base64 value value_base64 revision"
+	receiptShape format.Shape = "shard epoch term index consistency"
 )
 
 // checkMembers returns an error for unknown and repeated members. The text must be valid JSON.

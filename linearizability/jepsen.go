@@ -120,7 +120,12 @@ func (n *nemesis) event(m format.EDNMap, now int64) {
 		}
 	}
 	n.current = len(n.annotations)
-	n.annotations = append(n.annotations, Annotation{Kind: "fault", Text: f + valueText(m.Get(":value")), Node: ":nemesis", Start: now})
+	n.annotations = append(n.annotations, Annotation{
+		Kind:  "fault",
+		Text:  f + valueText(m.Get(":value")),
+		Node:  ":nemesis",
+		Start: now,
+	})
 	if starts {
 		if n.lasting == nil {
 			n.lasting = map[string]int{}

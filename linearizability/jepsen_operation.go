@@ -30,7 +30,8 @@ func (j *jepsen) invoke(client int, m format.EDNMap) error {
 		}
 		o.compareAndSet(pair[0], pair[1])
 	default:
-		return fmt.Errorf(":f %s is none of :read, :write, :cas: only registers can be checked", format.EDNShort(m.Get(":f")))
+		return fmt.Errorf(":f %s is none of :read, :write, :cas: only registers can be checked",
+			format.EDNShort(m.Get(":f")))
 	}
 	j.pending[client] = call
 	j.history.Operations = append(j.history.Operations, o)
@@ -120,7 +121,9 @@ func (c invocation) readResult(o *Operation, m format.EDNMap) error {
 	key, value := c.result(m)
 	switch {
 	case key != c.key:
-		return fmt.Errorf("a read of %s returns a value of %s; the invocation needs the key, too, as :key or as [key value]", format.Clip(c.key, format.MaxShown), format.Clip(key, format.MaxShown))
+		return fmt.Errorf(
+			"a read of %s returns a value of %s; the invocation needs the key, too, as :key or as [key value]",
+			format.Clip(c.key, format.MaxShown), format.Clip(key, format.MaxShown))
 	case value == nil:
 		o.Output.Result = Absent
 	default:
@@ -136,7 +139,9 @@ func (c invocation) sameValue(o *Operation, m format.EDNMap) error {
 		return nil
 	}
 	if key, value := c.result(m); key != c.key || format.EDNText(value) != format.EDNText(c.value) {
-		return fmt.Errorf("process %d invoked %s with %s of %s, but its :ok has %s of %s", o.Client, c.f, format.EDNShort(c.value), format.Clip(c.key, format.MaxShown), format.EDNShort(value), format.Clip(key, format.MaxShown))
+		return fmt.Errorf("process %d invoked %s with %s of %s, but its :ok has %s of %s", o.Client, c.f,
+			format.EDNShort(c.value), format.Clip(c.key, format.MaxShown), format.EDNShort(value),
+			format.Clip(key, format.MaxShown))
 	}
 	return nil
 }

@@ -43,13 +43,24 @@ func TestJepsenHistoryIsRead(t *testing.T) {
 		got = append(got, fmt.Sprintf("%d %s %d..%d", o.Client, o, o.Call, end))
 	}
 	want := []string{
-		`0 get() -> absent 10..21`, `1 put("1") -> ok 11..22`, `2 cas("2" if "1") -> ok 23..24`, `3 cas("3" if "1") -> not-applied 25..26`,
-		`4 put("7") -> unknown 27..-1`, `5 put("8") -> unknown 29..-1`, `0 get() -> "2" 30..31`,
+		`0 get() -> absent 10..21`,
+		`1 put("1") -> ok 11..22`,
+		`2 cas("2" if "1") -> ok 23..24`,
+		`3 cas("3" if "1") -> not-applied 25..26`,
+		`4 put("7") -> unknown 27..-1`,
+		`5 put("8") -> unknown 29..-1`,
+		`0 get() -> "2" 30..31`,
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
 	}
-	if len(h.Annotations) != 1 || h.Annotations[0] != (Annotation{Kind: "fault", Text: `:start {"n1" [:a ["n2"]]}`, Node: ":nemesis", Start: 12, End: 31}) {
+	if len(h.Annotations) != 1 || h.Annotations[0] != (Annotation{
+		Kind:  "fault",
+		Text:  `:start {"n1" [:a ["n2"]]}`,
+		Node:  ":nemesis",
+		Start: 12,
+		End:   31,
+	}) {
 		t.Errorf("annotations %+v", h.Annotations)
 	}
 	if v := Check(context.Background(), h.Operations, Options{Model: Register}).Verdict; v != Linearizable {
@@ -64,21 +75,72 @@ func TestVerdictsOnEDN(t *testing.T) {
 		want    Verdict
 		history string
 	}{
-		{"stale read", Violation, "0 invoke write 1; 0 ok write 1; 0 invoke write 2; 0 ok write 2; 1 invoke read nil; 1 ok read 1"},
-		{"overlap", Linearizable, "0 invoke write 1; 0 ok write 1; 0 invoke write 2; 1 invoke read nil; 1 ok read 1; 0 ok write 2"},
+		{
+			"stale read",
+			Violation,
+			"0 invoke write 1; 0 ok write 1; 0 invoke write 2; 0 ok write 2; 1 invoke read nil; 1 ok read 1",
+		},
+		{
+			"overlap",
+			Linearizable,
+			"0 invoke write 1; 0 ok write 1; 0 invoke write 2; 1 invoke read nil; 1 ok read 1; 0 ok write 2",
+		},
 		{"failed write seen", Violation, "0 invoke write 1; 0 fail write 1; 1 invoke read nil; 1 ok read 1"},
-		{"unknown write seen", Linearizable, "0 invoke write 1; 0 info write 1; 1 invoke read nil; 1 ok read nil; 1 invoke read nil; 1 ok read 1"},
-		{"unknown write unseen again", Violation, "0 invoke write 1; 0 info write 1; 1 invoke read nil; 1 ok read 1; 1 invoke read nil; 1 ok read nil"},
-		{"two cas from one value", Violation, "0 invoke write 1; 0 ok write 1; 0 invoke cas [1 2]; 1 invoke cas [1 3]; 0 ok cas [1 2]; 1 ok cas [1 3]"},
-		{"cas from nil", Linearizable, "0 invoke cas [nil 2]; 0 ok cas [nil 2]; 0 invoke cas [2 nil]; 0 ok cas [2 nil]; 0 invoke cas [nil nil]; 0 ok cas [nil nil]"},
+		{
+			"unknown write seen",
+			Linearizable,
+			"0 invoke write 1; 0 info write 1; 1 invoke read nil; 1 ok read nil; 1 invoke read nil; 1 ok read 1",
+		},
+		{
+			"unknown write unseen again",
+			Violation,
+			"0 invoke write 1; 0 info write 1; 1 invoke read nil; 1 ok read 1; 1 invoke read nil; 1 ok read nil",
+		},
+		{
+			"two cas from one value",
+			Violation,
+			"0 invoke write 1; 0 ok write 1; 0 invoke cas [1 2]; 1 invoke cas [1 3]; 0 ok cas [1 2]; 1 ok cas [1 3]",
+		},
+		{
+			"cas from nil",
+			Linearizable,
+			"0 invoke cas [nil 2]; 0 ok cas [nil 2]; 0 invoke cas [2 nil]; 0 ok cas [2 nil]; 0 invoke cas [nil nil]; " +
+				"0 ok cas [nil nil]",
+		},
 		{"cas from nil, present", Violation, "0 invoke write 1; 0 ok write 1; 0 invoke cas [nil 2]; 0 ok cas [nil 2]"},
 		{"write of nil", Linearizable, "0 invoke write nil; 0 ok write nil; 0 invoke read nil; 0 ok read nil"},
-		{"write of nil lost", Violation, `0 invoke write "a"; 0 ok write "a"; 0 invoke write nil; 0 ok write nil; 0 invoke read nil; 0 ok read "a"`},
-		{"two keys", Linearizable, "0 invoke write [:x 1]; 0 ok write [:x 1]; 0 invoke read [:y nil]; 0 ok read [:y nil]; 0 invoke cas [:x [1 2]]; 0 ok cas [:x [1 2]]"},
-		{"two keys, one stale", Violation, "0 invoke write [:x 1]; 0 ok write [:x 1]; 0 invoke read [:x nil]; 0 ok read [:x nil]"},
-		{"an unknown value that a cas finds", Linearizable, "0 invoke write 1; 0 info write 1; 1 invoke cas [1 2]; 1 ok cas [1 2]; 1 invoke read nil; 1 ok read 2"},
-		{"two unknown values, cas finds the later", Linearizable, "0 invoke write 1; 0 info write 1; 2 invoke write 5; 2 info write 5; 1 invoke cas [5 2]; 1 ok cas [5 2]"},
-		{"two unknown values, cas finds the later first", Linearizable, "0 invoke write 5; 0 info write 5; 2 invoke write 1; 2 info write 1; 1 invoke cas [1 3]; 1 ok cas [1 3]; 1 invoke cas [5 4]; 1 ok cas [5 4]"},
+		{
+			"write of nil lost",
+			Violation,
+			`0 invoke write "a"; 0 ok write "a"; 0 invoke write nil; 0 ok write nil; 0 invoke read nil; 0 ok read "a"`,
+		},
+		{
+			"two keys",
+			Linearizable,
+			"0 invoke write [:x 1]; 0 ok write [:x 1]; 0 invoke read [:y nil]; 0 ok read [:y nil]; " +
+				"0 invoke cas [:x [1 2]]; 0 ok cas [:x [1 2]]",
+		},
+		{
+			"two keys, one stale",
+			Violation,
+			"0 invoke write [:x 1]; 0 ok write [:x 1]; 0 invoke read [:x nil]; 0 ok read [:x nil]",
+		},
+		{
+			"an unknown value that a cas finds",
+			Linearizable,
+			"0 invoke write 1; 0 info write 1; 1 invoke cas [1 2]; 1 ok cas [1 2]; 1 invoke read nil; 1 ok read 2",
+		},
+		{
+			"two unknown values, cas finds the later",
+			Linearizable,
+			"0 invoke write 1; 0 info write 1; 2 invoke write 5; 2 info write 5; 1 invoke cas [5 2]; 1 ok cas [5 2]",
+		},
+		{
+			"two unknown values, cas finds the later first",
+			Linearizable,
+			"0 invoke write 5; 0 info write 5; 2 invoke write 1; 2 info write 1; 1 invoke cas [1 3]; 1 ok cas [1 3]; " +
+				"1 invoke cas [5 4]; 1 ok cas [5 4]",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var file strings.Builder
@@ -104,20 +166,44 @@ func TestEDNErrorsNameTheLine(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"{:process 0 :type :ok :f :read", "unexpected EOF"},
 		{"{:process 1 :type :ok :f :read}", "completes an operation that it has not invoked"},
-		{"{:process 0 :type :ok :f :read}", "the :ok of a read needs :value (nil: absent): this has {:process :type :f}"},
+		{
+			"{:process 0 :type :ok :f :read}",
+			"the :ok of a read needs :value (nil: absent): this has {:process :type :f}",
+		},
 		{"{:process 0 :type :ok :f :write :value 1}", "process 0 invoked :read, but completes :f :write"},
 		{"{:process 0 :type :ok :value 1}", "completes :f nil"},
 		{"{:process 0 :type :fail :f :write :value 1}", "completes :f :write"},
 		{"{:process 0 :type :info :f [:read]}", "completes :f [:read]"},
-		{"{:process 0 :type :ok :f :read :value [:x 1]}", "a read of register returns a value of :x; the invocation needs the key"},
+		{
+			"{:process 0 :type :ok :f :read :value [:x 1]}",
+			"a read of register returns a value of :x; the invocation needs the key",
+		},
 		{"{:process 0 :type :ok :f :read :key :x :value 1}", "a read of register returns a value of :x"},
-		{"{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 2}", "process 1 invoked :write with 1 of register, but its :ok has 2 of register"},
-		{"{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value nil}", "its :ok has nil of register"},
-		{"{:process 1 :type :invoke :f :cas :value [1 2]} {:process 1 :type :ok :f :cas :value [1 3]}", "its :ok has [1 3]"},
-		{"{:process 1 :type :invoke :f :write :key :x :value 1} {:process 1 :type :ok :f :write :key :y :value 1}", "invoked :write with 1 of :x, but its :ok has 1 of :y"},
-		{"{:process 1 :type :invoke :f :write :value [:x 1]} {:process 1 :type :ok :f :write :value [:y 1]}", "its :ok has 1 of :y"},
+		{
+			"{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 2}",
+			"process 1 invoked :write with 1 of register, but its :ok has 2 of register",
+		},
+		{
+			"{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value nil}",
+			"its :ok has nil of register",
+		},
+		{
+			"{:process 1 :type :invoke :f :cas :value [1 2]} {:process 1 :type :ok :f :cas :value [1 3]}",
+			"its :ok has [1 3]",
+		},
+		{
+			"{:process 1 :type :invoke :f :write :key :x :value 1} {:process 1 :type :ok :f :write :key :y :value 1}",
+			"invoked :write with 1 of :x, but its :ok has 1 of :y",
+		},
+		{
+			"{:process 1 :type :invoke :f :write :value [:x 1]} {:process 1 :type :ok :f :write :value [:y 1]}",
+			"its :ok has 1 of :y",
+		},
 		{"{:process 1 :type :invoke :f :write}", "a write needs :value (nil makes the key absent)"},
-		{"{:process :client-1 :type :invoke :f :read}", ":process :client-1 is neither a client, which is a number up to 9223372036854775807, nor :nemesis"},
+		{
+			"{:process :client-1 :type :invoke :f :read}",
+			":process :client-1 is neither a client, which is a number up to 9223372036854775807, nor :nemesis",
+		},
 		{"{:process 99999999999999999999 :type :invoke :f :read}", ":process 99999999999999999999 is neither"},
 		{`{:process "1" :type :invoke :f :read}`, `:process "1" is neither`},
 		{`{:process 0 :type "invoke" :f :read}`, `:type "invoke" is none of :invoke, :ok`},
@@ -148,10 +234,18 @@ func TestEDNErrorsNameTheLine(t *testing.T) {
 }
 
 func TestEDNWithTagsAndVectors(t *testing.T) {
-	const events = "{:process 0 :type :invoke :f :write :value 1} #jepsen.history.Op{:process 0 :type :ok :f :write :value 1}"
+	const events = "{:process 0 :type :invoke :f :write :value 1} #jepsen.history.Op{:process 0 :type :ok :f " +
+		":write :value 1}"
 	for _, text := range []string{
-		events, "[" + events + "]", "(" + events + ")", "#jepsen.history.DenseHistory [" + events + "]", "#jepsen.history.DenseHistory[" + events + "] ; end",
-		"#a #b (" + events + ")", "#:jepsen" + events, "\xef\xbb\xbf" + events, "#_ [1] " + events + " #_ 2",
+		events,
+		"[" + events + "]",
+		"(" + events + ")",
+		"#jepsen.history.DenseHistory [" + events + "]",
+		"#jepsen.history.DenseHistory[" + events + "] ; end",
+		"#a #b (" + events + ")",
+		"#:jepsen" + events,
+		"\xef\xbb\xbf" + events,
+		"#_ [1] " + events + " #_ 2",
 	} {
 		h, err := ReadEDN(strings.NewReader(text))
 		if err != nil || len(h.Operations) != 1 || h.Operations[0].Outcome != Applied {
@@ -183,7 +277,8 @@ func TestCompletionTakesTheKeyOfItsInvocation(t *testing.T) {
 		{":cas :value [:x [1 2]]", ":cas :value [:x [1 2]]", `:x cas("2" if "1") -> ok`},
 		{":cas :value [nil nil]", ":cas :value [nil nil]", `register get() -> absent`},
 	} {
-		h, err := ReadEDN(strings.NewReader(fmt.Sprintf("{:process 0 :type :invoke :f %s}\n{:process 0 :type :ok :f %s}", c.call, c.back)))
+		h, err := ReadEDN(strings.NewReader(
+			fmt.Sprintf("{:process 0 :type :invoke :f %s}\n{:process 0 :type :ok :f %s}", c.call, c.back)))
 		if err != nil {
 			t.Errorf("%s: %v", c.call, err)
 			continue
@@ -201,11 +296,32 @@ func TestNemesisBecomesAnnotations(t *testing.T) {
 		events []string
 		want   string
 	}{
-		{"partition", []string{":start-partition :majority", `:start-partition [:isolated {"n1" #{"n2"}}]`, ":stop-partition nil", ":stop-partition :healed"}, `10-40 :start-partition :majority [:isolated {"n1" ["n2"]}]`},
-		{"never healed", []string{":start-partition :majority", ":start-partition :done"}, "10-1000 :start-partition :majority :done"},
+		{
+			"partition",
+			[]string{
+				":start-partition :majority",
+				`:start-partition [:isolated {"n1" #{"n2"}}]`,
+				":stop-partition nil",
+				":stop-partition :healed",
+			},
+			`10-40 :start-partition :majority [:isolated {"n1" ["n2"]}]`,
+		},
+		{
+			"never healed",
+			[]string{":start-partition :majority", ":start-partition :done"},
+			"10-1000 :start-partition :majority :done",
+		},
 		{"as the only nemesis", []string{":start nil", ":start :cut", ":stop nil", ":stop nil"}, "10-40 :start :cut"},
-		{"twice", []string{":start-x 1", ":start-x 1", ":start-x 2", ":start-x 2", ":stop-x nil", ":stop-x nil"}, "10-30 :start-x 1; 30-60 :start-x 2"},
-		{"side by side", []string{":start-x 1", ":start-x 1", ":start-y 2", ":start-y 2", ":stop-x nil", ":stop-x nil"}, "10-60 :start-x 1; 30-1000 :start-y 2"},
+		{
+			"twice",
+			[]string{":start-x 1", ":start-x 1", ":start-x 2", ":start-x 2", ":stop-x nil", ":stop-x nil"},
+			"10-30 :start-x 1; 30-60 :start-x 2",
+		},
+		{
+			"side by side",
+			[]string{":start-x 1", ":start-x 1", ":start-y 2", ":start-y 2", ":stop-x nil", ":stop-x nil"},
+			"10-60 :start-x 1; 30-1000 :start-y 2",
+		},
 		{"kill and start", []string{":kill [n1]", ":kill [n1]", ":start nil", ":start nil"}, "10-40 :kill [n1]"},
 		{"kill alone", []string{":kill [n1]", ":kill [n1]"}, "10-20 :kill [n1]"},
 		{"pause and resume", []string{":pause nil", ":pause [n1]", ":resume nil", ":resume nil"}, "10-40 :pause [n1]"},
@@ -259,7 +375,8 @@ func mustBeWritable(t *testing.T, h History) {
 }
 
 func FuzzReadCommits(f *testing.F) {
-	f.Add(`{"format":"kvorum-commits","version":1}` + "\n" + `{"shard":0,"index":91,"position":2,"op":"cas","key":"x","input":{"value":"b","revision":7,"idempotency_key":"q1"},"output":{"result":"ok","revision":9}}`)
+	f.Add(`{"format":"kvorum-commits","version":1}` + "\n" + `{"shard":0,"index":91,"position":2,"op":"cas",` +
+		`"key":"x","input":{"value":"b","revision":7,"idempotency_key":"q1"},"output":{"result":"ok","revision":9}}`)
 	f.Add(`{"shard":1,"index":1,"op":"delete","key_base64":"/w==","input":{},"output":{}}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		all, err := ReadCommits(strings.NewReader(text))
@@ -284,8 +401,10 @@ func FuzzReadCommits(f *testing.F) {
 }
 
 func FuzzReadHistory(f *testing.F) {
-	f.Add(`{"format":"kvorum-history","version":1,"model":"register"}` + "\n" + `{"annotation":{"kind":"fault","text":"kill","start":1}}`)
-	f.Add(`{"op":"list","input":{"prefix":"a"},"output":{"result":"ok","items":[{"key":"ab","revision":1}],"more":true},"outcome":"applied","call":1,"return":2}`)
+	f.Add(`{"format":"kvorum-history","version":1,"model":"register"}` + "\n" +
+		`{"annotation":{"kind":"fault","text":"kill","start":1}}`)
+	f.Add(`{"op":"list","input":{"prefix":"a"},"output":{"result":"ok","items":[{"key":"ab","revision":1}],` +
+		`"more":true},"outcome":"applied","call":1,"return":2}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		h, err := ReadHistory(strings.NewReader(text), "")
 		if err != nil {

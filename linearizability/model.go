@@ -19,7 +19,7 @@ type state struct {
 
 // canBe reports whether the key can be at this revision.
 func (s state) canBe(revision uint64) bool {
-	return revision == s.least || !s.exact && revision > s.least
+	return revision == s.least || (!s.exact && revision > s.least)
 }
 
 // after returns the state after a write with revision r. r is 0 if the reply had no revision. The

@@ -105,10 +105,10 @@ type Item struct {
 
 // covers reports whether the listing says whether key exists.
 func (l *Listing) covers(key string) bool {
-	if !strings.HasPrefix(key, l.Prefix) || l.After != "" && key <= l.After {
+	if !strings.HasPrefix(key, l.Prefix) || (l.After != "" && key <= l.After) {
 		return false
 	}
-	return !l.More || len(l.Items) > 0 && key <= l.Items[len(l.Items)-1].Key
+	return !l.More || (len(l.Items) > 0 && key <= l.Items[len(l.Items)-1].Key)
 }
 
 // Receipt says where an operation was executed: by a replica of Shard, at Index of its log.
@@ -200,14 +200,15 @@ func (o *Operation) Validate() error {
 		return fmt.Errorf("return %d is before call %d", o.Return, o.Call)
 	case o.Kind == CAS && !o.Input.conditional():
 		return errors.New("cas needs input.revision or input.expected; to write only if absent use create")
-	case o.Input.ByValue && (o.Kind != CAS && o.Kind != Delete || o.Input.Revision != 0):
+	case o.Input.ByValue && ((o.Kind != CAS && o.Kind != Delete) || o.Input.Revision != 0):
 		return errors.New("input.expected is for cas and delete, and not together with input.revision")
 	case !o.Input.ByValue && o.Input.Expected != "":
 		return errors.New("an expected value needs ByValue")
 	case o.Kind.reads() && o.Input.IdempotencyKey != "":
 		return fmt.Errorf("a %s can't have an idempotency key", o.Kind)
 	case !knownConsistency(o.Input.Consistency):
-		return fmt.Errorf("input.consistency %s is none of linearizable, bounded, stale", format.Quote(o.Input.Consistency))
+		return fmt.Errorf("input.consistency %s is none of linearizable, bounded, stale",
+			format.Quote(o.Input.Consistency))
 	case (o.Kind == List) != (o.Listing != nil):
 		return errors.New("a list, and nothing else, has a listing")
 	}
@@ -220,7 +221,7 @@ func (o *Operation) Validate() error {
 // validateOutput refuses results that contradict the outcome or that this kind of operation can't
 // have.
 func (o *Operation) validateOutput() error {
-	unconditional := o.Kind == Put || o.Kind == Get || o.Kind == Delete && !o.Input.conditional()
+	unconditional := o.Kind == Put || o.Kind == Get || (o.Kind == Delete && !o.Input.conditional())
 	switch o.Output.Result {
 	case "":
 		if o.Outcome == Applied {
@@ -237,7 +238,8 @@ func (o *Operation) validateOutput() error {
 		return nil
 	case Absent:
 		if o.Kind != Get && o.Kind != Delete {
-			return fmt.Errorf("a %s can't have the result absent: a write whose condition an absent key does not meet is precondition-failed", o.Kind)
+			return fmt.Errorf("a %s can't have the result absent: a write whose condition an absent key does not "+
+				"meet is precondition-failed", o.Kind)
 		}
 	case PreconditionFailed:
 		if unconditional {
@@ -251,7 +253,8 @@ func (o *Operation) validateOutput() error {
 		right = Applied
 	}
 	if o.Outcome != right {
-		return fmt.Errorf("result %s of a %s contradicts outcome %s: it goes with %s", o.Output.Result, o.Kind, o.Outcome, right)
+		return fmt.Errorf("result %s of a %s contradicts outcome %s: it goes with %s",
+			o.Output.Result, o.Kind, o.Outcome, right)
 	}
 	return nil
 }
@@ -277,7 +280,7 @@ func (o *Operation) validateListing() error {
 		return errors.New("items without output.result mean nothing")
 	}
 	for i := range l.Items {
-		if key := l.Items[i].Key; !l.covers(key) || i > 0 && key <= l.Items[i-1].Key {
+		if key := l.Items[i].Key; !l.covers(key) || (i > 0 && key <= l.Items[i-1].Key) {
 			return fmt.Errorf("listed key %s is outside of the listing or out of order", format.Quote(key))
 		}
 	}
@@ -285,7 +288,8 @@ func (o *Operation) validateListing() error {
 }
 
 // registerHint is the part of error messages for histories of stores without revisions.
-const registerHint = `; for a store without revisions say --model register, or begin the file with {"format":"kvorum-history","version":1,"model":"register"}`
+const registerHint = `; for a store without revisions say --model register, or begin the file with ` +
+	`{"format":"kvorum-history","version":1,"model":"register"}`
 
 // validateFor returns an error for an operation that the model does not allow.
 func (o *Operation) validateFor(m Model) error {

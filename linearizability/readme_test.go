@@ -45,7 +45,8 @@ func TestExamplesOfTheREADME(t *testing.T) {
 	if err != nil || len(registers.Operations) != 2 || len(registers.Annotations) != 1 {
 		t.Fatalf("%d operations: %v", len(registers.Operations), err)
 	}
-	if r := Check(context.Background(), registers.Operations, Options{Model: registers.Model}); r.Verdict != Linearizable {
+	r := Check(context.Background(), registers.Operations, Options{Model: registers.Model})
+	if r.Verdict != Linearizable {
 		t.Error(r.Verdict)
 	}
 }

@@ -37,7 +37,9 @@ func (m Model) replay(p *part) (verdict Verdict, reasons []string, visibleAt int
 		// A different assignment of writes to commits might fit, so count only the violations that
 		// remain without the ambiguous writes.
 		if uncertain = x.placeReads(true); len(uncertain) == 0 {
-			return Undecided, []string{"several writes are the same, and the commits they were assigned to do not fit; another assignment may"}, UnknownTime
+			return Undecided, []string{
+				"several writes are the same, and the commits they were assigned to do not fit; another assignment may",
+			}, UnknownTime
 		}
 	}
 	reasons = append(certain, uncertain...)
@@ -160,7 +162,9 @@ func (r *readPlacer) checkWrites() {
 		}
 		o := &r.history[w]
 		if latest != nil && latest.Call > o.Return {
-			r.found.add("committed in the wrong order: %s returned before %s was called, and was committed after it, at %s", o, latest, r.commits[c].Commit)
+			r.found.add(
+				"committed in the wrong order: %s returned before %s was called, and was committed after it, at %s",
+				o, latest, r.commits[c].Commit)
 		}
 		if latest == nil || o.Call > latest.Call {
 			latest = o
@@ -191,7 +195,9 @@ func (r *readPlacer) placeAll() {
 		if !ok {
 			continue
 		}
-		at, _ := slices.BinarySearchFunc(pending, o.Return, func(p placed, end int64) int { return cmp.Compare(p.end, end) })
+		at, _ := slices.BinarySearchFunc(pending, o.Return, func(p placed, end int64) int {
+			return cmp.Compare(p.end, end)
+		})
 		pending = slices.Insert(pending, at, placed{o.Return, gap})
 	}
 }
@@ -217,7 +223,9 @@ func (r *readPlacer) firstGap(o *Operation, floor int) (gap int, ok bool) {
 	case end < first:
 		r.found.add("stale: %s, although %s was acknowledged before it was called", o, r.nextChange(end))
 	case end < floor:
-		r.found.add("not monotonic: %s, although a read that returned before it was called observed a later state, after %s", o, r.nextChange(end))
+		r.found.add(
+			"not monotonic: %s, although a read that returned before it was called observed a later state, after %s",
+			o, r.nextChange(end))
 	default:
 		r.found.add("observed a state that the key did not have at that time: %s", o)
 	}
@@ -261,7 +269,8 @@ func (r *readPlacer) segmentsOf(o *Operation) []segment {
 // checkReceipts checks that each read returned the state at the log index in its receipt, which is
 // the index that the replica had applied when it answered.
 func (r *readPlacer) checkReceipts() {
-	if len(r.commits) > 0 && slices.ContainsFunc(r.commits, func(c executedCommit) bool { return c.Shard != r.commits[0].Shard }) {
+	if len(r.commits) > 0 &&
+		slices.ContainsFunc(r.commits, func(c executedCommit) bool { return c.Shard != r.commits[0].Shard }) {
 		return // the key has moved: indexes of two logs can't be compared
 	}
 	for i := range r.history {
@@ -272,7 +281,8 @@ func (r *readPlacer) checkReceipts() {
 		gap, hasPlace := r.commitsBefore(o.Receipt)
 		k := sort.Search(len(r.segments), func(k int) bool { return r.segments[k].last >= gap })
 		if ok, _ := r.model.step(r.segments[k].state, o); !ok || !hasPlace {
-			r.found.add("the receipt of %s says shard %d, index %d; there the key was %s", o, o.Receipt.Shard, o.Receipt.Index, r.segments[k].state)
+			r.found.add("the receipt of %s says shard %d, index %d; there the key was %s",
+				o, o.Receipt.Shard, o.Receipt.Index, r.segments[k].state)
 		}
 	}
 }
@@ -291,5 +301,6 @@ func (r *readPlacer) commitsBefore(place *Receipt) (n int, hasPlace bool) {
 	case place.Shard != first.Shard && place.Epoch < first.Epoch:
 		return 0, true
 	}
-	return sort.Search(len(r.commits), func(c int) bool { return r.commits[c].Index > place.Index }), place.Shard == first.Shard
+	return sort.Search(len(r.commits),
+		func(c int) bool { return r.commits[c].Index > place.Index }), place.Shard == first.Shard
 }

@@ -21,7 +21,8 @@ func attachCommits(byKey map[string]*part, commits []Commit) {
 			p.commits = append(p.commits, *c)
 			last = c
 		case *last != *c: // equal ones are the same commit, recorded by several replicas
-			p.commitViolations = append(p.commitViolations, fmt.Sprintf("two replicas executed different writes at one position of the log: %s and %s", last, c))
+			p.commitViolations = append(p.commitViolations,
+				fmt.Sprintf("two replicas executed different writes at one position of the log: %s and %s", last, c))
 		}
 	}
 	for _, p := range byKey {
@@ -43,7 +44,8 @@ func (p *part) orderByEpoch() {
 			continue
 		}
 		if last != nil && last.Epoch == c.Epoch && last.Shard != c.Shard {
-			p.commitViolations = append(p.commitViolations, fmt.Sprintf("two shards executed writes of the key in one epoch: %s and %s", last, c))
+			p.commitViolations = append(p.commitViolations,
+				fmt.Sprintf("two shards executed writes of the key in one epoch: %s and %s", last, c))
 		}
 		last = c
 	}

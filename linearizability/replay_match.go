@@ -68,7 +68,8 @@ func (x *matcher) groupWrites() {
 	for c := range x.commits {
 		id := writeID{x.commits[c].Kind, x.commits[c].Input}
 		if !idempotencyKeys[id.input.IdempotencyKey] {
-			id.input.IdempotencyKey = "" // the client library generated this idempotency key, so the history does not have it
+			// the client library generated this idempotency key, so the history does not have it
+			id.input.IdempotencyKey = ""
 		}
 		g := groupOf(id)
 		g.commits = append(g.commits, c)
@@ -111,7 +112,8 @@ func (x *matcher) onlyCommit(g *writeGroup, write int, identifies func(*Operatio
 	mayBeRead := x.history[write].Outcome == NotApplied
 	shared := ok && slices.ContainsFunc(g.writes, func(other int) bool {
 		o := &x.history[other]
-		return other != write && (matches(other, commit) || mayBeRead && !x.committed(other) && !o.hasReceipt() && x.fits(o, commit))
+		return other != write &&
+			(matches(other, commit) || (mayBeRead && !x.committed(other) && !o.hasReceipt() && x.fits(o, commit)))
 	})
 	return commit, ok && !shared
 }
@@ -131,7 +133,8 @@ func (x *matcher) toldEntry(o *Operation, commit int) bool {
 	if !o.hasReceipt() {
 		return false
 	}
-	return o.Receipt.Shard == c.Shard && o.Receipt.Index == c.Index || o.Receipt.Shard > c.Shard && o.Receipt.Index == 1
+	return (o.Receipt.Shard == c.Shard && o.Receipt.Index == c.Index) ||
+		(o.Receipt.Shard > c.Shard && o.Receipt.Index == 1)
 }
 
 // hasReceipt reports whether the reply says where the operation was executed.
@@ -145,7 +148,7 @@ func (x *matcher) fits(o *Operation, commit int) bool {
 		return true
 	}
 	out := x.commits[commit].Output
-	noRevision := x.model == Register || o.Kind == Delete && o.Output.Result == OK && o.Output.Revision == 0
+	noRevision := x.model == Register || (o.Kind == Delete && o.Output.Result == OK && o.Output.Revision == 0)
 	return o.Output.Result == out.Result && (noRevision || o.Output.Revision == out.Revision)
 }
 
@@ -165,7 +168,10 @@ func (x *matcher) assignByTime() {
 		open = append(open, g)
 		// Writes without a reply are interchangeable, so the choice between them makes no
 		// difference.
-		x.ambiguous = x.ambiguous || slices.ContainsFunc(g.writes, func(w int) bool { return !x.committed(w) && x.history[w].Outcome != Unknown })
+		x.ambiguous = x.ambiguous ||
+			slices.ContainsFunc(g.writes, func(w int) bool {
+				return !x.committed(w) && x.history[w].Outcome != Unknown
+			})
 	}
 	for round := range maxRounds {
 		for _, g := range open {

@@ -15,7 +15,8 @@ func (x *matcher) verify(g *writeGroup) {
 		case !x.fits(o, c):
 			x.report(false, "the reply differs from the commit: %s, but %s", o, commit)
 		case o.hasReceipt() && !x.toldEntry(o, c):
-			x.report(false, "the receipt of %s names shard %d, index %d; it was executed at %s", o, o.Receipt.Shard, o.Receipt.Index, commit)
+			x.report(false, "the receipt of %s names shard %d, index %d; it was executed at %s",
+				o, o.Receipt.Shard, o.Receipt.Index, commit)
 		}
 	}
 	for _, w := range g.writes {

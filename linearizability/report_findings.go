@@ -43,7 +43,11 @@ func (k *KeyReport) finding() Finding {
 	if last == nil {
 		return Finding{UnknownTime, fmt.Sprintf("key %s: its operations are not linearizable", format.Quote(k.Key))}
 	}
-	return Finding{last.Return, fmt.Sprintf("key %s: not linearizable from this reply to client %d on: %s", format.Quote(k.Key), last.Client, last)}
+	return Finding{
+		last.Return,
+		fmt.Sprintf("key %s: not linearizable from this reply to client %d on: %s",
+			format.Quote(k.Key), last.Client, last),
+	}
 }
 
 // findingRow is a finding as the page shows it.

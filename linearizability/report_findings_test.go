@@ -16,7 +16,10 @@ func TestPageBeginsWithTheFindings(t *testing.T) {
 	h := History{Operations: append(w.history, bad)}
 	r := Check(context.Background(), h.Operations, Options{Commits: w.commits})
 	r.Headline = "failed: digest, linearizability"
-	r.Findings = []Finding{{At: UnknownTime, Text: "exit: nobody knows when"}, {At: r.Start + half/2, Text: "digest: a <replica> differs"}}
+	r.Findings = []Finding{
+		{At: UnknownTime, Text: "exit: nobody knows when"},
+		{At: r.Start + half/2, Text: "digest: a <replica> differs"},
+	}
 	dir := t.TempDir()
 	if err := WriteReport(dir, h, r); err != nil {
 		t.Fatal(err)
@@ -27,10 +30,14 @@ func TestPageBeginsWithTheFindings(t *testing.T) {
 	}
 	top := string(content)
 	last := 0
-	for _, want := range []string{"failed: digest", "What went wrong", "a &lt;replica&gt; differs", "key &#34;a key&#34;", "get() -&gt; &#34;never written&#34;", "nobody knows when", "<h2>Operations"} {
+	for _, want := range []string{
+		"failed: digest", "What went wrong", "a &lt;replica&gt; differs", "key &#34;a key&#34;",
+		"get() -&gt; &#34;never written&#34;", "nobody knows when", "<h2>Operations",
+	} {
 		i := strings.Index(top, want)
 		if i < last {
-			t.Errorf("%q does not stand where it should, before the tables:\n%s", want, top[strings.Index(top, "<body>"):])
+			t.Errorf("%q does not stand where it should, before the tables:\n%s",
+				want, top[strings.Index(top, "<body>"):])
 		}
 		last = max(i, last)
 	}

@@ -32,7 +32,16 @@ func reportOn(t *testing.T, h History, opt Options) (index, text string) {
 }
 
 func TestReportShowsWhatIsWrong(t *testing.T) {
-	w := runStore(storeConfig{seed: 4, clients: 8, keys: 6, shards: 2, operations: 800, reads: 50, loss: 3, receipts: true})
+	w := runStore(storeConfig{
+		seed:       4,
+		clients:    8,
+		keys:       6,
+		shards:     2,
+		operations: 800,
+		reads:      50,
+		loss:       3,
+		receipts:   true,
+	})
 	bad := at(1, 2, read(markup, 1))
 	bad.Key = markup
 	h := History{Operations: append(w.history, bad)}
@@ -64,10 +73,15 @@ func TestReportBeginsWithTheHeadline(t *testing.T) {
 	if err := WriteReport(dir, h, r); err != nil {
 		t.Fatal(err)
 	}
-	if page, err := os.ReadFile(filepath.Join(dir, reportPage)); err != nil || !strings.Contains(string(page), "a table &lt;of&gt; figures") || !strings.Contains(string(page), `href="../logs/s0n0.log"`) {
+	page, err := os.ReadFile(filepath.Join(dir, reportPage))
+	if err != nil || !strings.Contains(string(page), "a table &lt;of&gt; figures") ||
+		!strings.Contains(string(page), `href="../logs/s0n0.log"`) {
 		t.Errorf("the page lacks the details or a file: %v", err)
 	}
-	for name, want := range map[string]string{reportPage: "<h1>vacuous: 1 write</h1>", reportText: "vacuous: 1 write\nThe history is linearizable"} {
+	for name, want := range map[string]string{
+		reportPage: "<h1>vacuous: 1 write</h1>",
+		reportText: "vacuous: 1 write\nThe history is linearizable",
+	} {
 		content, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			t.Fatal(err)

@@ -51,10 +51,12 @@ func (r Report) writeKeys(p *format.Printer) {
 		counts[k.Verdict]++
 	}
 	if n := counts[Disagreement]; n > 0 {
-		p.Printf("ERROR: THE TWO METHODS CONTRADICT EACH OTHER ON %s. One of them has a bug, so neither verdict can be trusted.\n", strings.ToUpper(format.Count(n, "key")))
+		p.Printf("ERROR: THE TWO METHODS CONTRADICT EACH OTHER ON %s. One of them has a bug, so neither verdict "+
+			"can be trusted.\n", strings.ToUpper(format.Count(n, "key")))
 	}
 	if len(r.Keys) > 0 {
-		p.Printf("%s in violation, %d undecided, %d linearizable\n", format.Count(counts[Violation], "key"), counts[Undecided], counts[Linearizable])
+		p.Printf("%s in violation, %d undecided, %d linearizable\n",
+			format.Count(counts[Violation], "key"), counts[Undecided], counts[Linearizable])
 	}
 	for i, k := range r.Keys {
 		if k.Verdict == Linearizable {
@@ -75,7 +77,8 @@ func (k KeyReport) writeSummary(p *format.Printer, start int64) {
 		span = max(span, k.History[i].Call-start)
 	}
 	u := format.UnitOf(span)
-	p.Printf("\nkey %s: %s, %s, %d of unknown outcome\n", format.Quote(k.Key), k.Verdict, format.Count(len(k.History), "operation"), k.Unknown)
+	p.Printf("\nkey %s: %s, %s, %d of unknown outcome\n",
+		format.Quote(k.Key), k.Verdict, format.Count(len(k.History), "operation"), k.Unknown)
 	if k.Replay != "" {
 		p.Printf("  search: %s, replay of the commits: %s\n", k.Search, k.Replay)
 	}
@@ -87,9 +90,11 @@ func (k KeyReport) writeSummary(p *format.Printer, start int64) {
 	}
 	shown := k.violating()
 	if k.Prefix != nil {
-		p.Printf("  the first %d operations are not linearizable; operations pending at that time count as unknown\n", len(shown))
+		p.Printf("  the first %d operations are not linearizable; operations pending at that time count as unknown\n",
+			len(shown))
 		if o := lastReturned(shown); o != nil {
-			p.Printf("  the violation becomes visible when %s of client %d returns, at %s\n", o, o.Client, u.Time(o.Return-start))
+			p.Printf("  the violation becomes visible when %s of client %d returns, at %s\n",
+				o, o.Client, u.Time(o.Return-start))
 		}
 	}
 	if len(shown) > maxShownOperations {
@@ -97,7 +102,8 @@ func (k KeyReport) writeSummary(p *format.Printer, start int64) {
 		shown = latest(shown, maxShownOperations)
 	}
 	if value, found := k.neverWritten(); found {
-		p.Printf("  %s was read but never written: every key starts absent, so if the key had this value before, the history must start with a write of it\n", format.Quote(value))
+		p.Printf("  %s was read but never written: every key starts absent, so if the key had this value before, "+
+			"the history must start with a write of it\n", format.Quote(value))
 	}
 	p.Printf("  times count from the first call of the history:\n")
 	for i := range shown {
@@ -106,9 +112,11 @@ func (k KeyReport) writeSummary(p *format.Printer, start int64) {
 }
 
 func (o *Operation) writeSummary(p *format.Printer, start int64, u format.Unit) {
-	p.Printf("  %15s .. %15s  client %-4d %-8s %s", u.Time(o.Call-start), returnText(o, u, start), o.Client, format.Clip(o.Node, format.MaxShown), o)
+	p.Printf("  %15s .. %15s  client %-4d %-8s %s",
+		u.Time(o.Call-start), returnText(o, u, start), o.Client, format.Clip(o.Node, format.MaxShown), o)
 	if o.Receipt != nil && o.Outcome != Unknown {
-		p.Printf("   term %d index %d %s", o.Receipt.Term, o.Receipt.Index, format.Clip(o.Receipt.Consistency, format.MaxShown))
+		p.Printf("   term %d index %d %s",
+			o.Receipt.Term, o.Receipt.Index, format.Clip(o.Receipt.Consistency, format.MaxShown))
 	}
 	p.Printf("\n")
 }
@@ -130,7 +138,8 @@ func (k KeyReport) neverWritten() (value string, found bool) {
 		}
 	}
 	for i := range k.History {
-		if o := &k.History[i]; o.Kind == Get && o.Outcome == Applied && o.Output.Result == OK && !written[o.Output.Value] {
+		o := &k.History[i]
+		if o.Kind == Get && o.Outcome == Applied && o.Output.Result == OK && !written[o.Output.Value] {
 			return o.Output.Value, true
 		}
 	}

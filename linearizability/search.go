@@ -65,7 +65,8 @@ func (s searcher) explain(l Limit) string {
 	case MemoryLimit:
 		text := "undecided: the search reached its memory limit of " + mebibytes(s.memory)
 		if s.workers > 1 {
-			text += fmt.Sprintf(", its share of %s for %d keys at once", mebibytes(s.memory*int64(s.workers)), s.workers)
+			text += fmt.Sprintf(", its share of %s for %d keys at once",
+				mebibytes(s.memory*int64(s.workers)), s.workers)
 		}
 		return text
 	case TimeLimit:
@@ -167,7 +168,7 @@ func (p *problem) configurationBytes() int64 {
 }
 
 func (b *budget) spent() bool {
-	if b.steps.Add(1)%1024 == 0 && b.ctx.Err() != nil || b.used.Load() > b.limit {
+	if (b.steps.Add(1)%1024 == 0 && b.ctx.Err() != nil) || b.used.Load() > b.limit {
 		b.stopped.Store(true)
 	}
 	return b.stopped.Load()

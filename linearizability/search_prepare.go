@@ -50,7 +50,13 @@ func prepare(m Model, history []Operation, omitUnobserved bool) *problem {
 	values := valuesOf(history)
 	groups := grouper{indexes: map[writeID]int{}}
 	for i := range history {
-		o := preparedOp{Operation: &history[i], index: i, earliest: history[i].Call, latest: history[i].Return, group: noGroup}
+		o := preparedOp{
+			Operation: &history[i],
+			index:     i,
+			earliest:  history[i].Call,
+			latest:    history[i].Return,
+			group:     noGroup,
+		}
 		switch knowledge := classify(o.Operation, values); {
 		case knowledge == observed:
 			o.observedBy(values[o.Input.Value])
@@ -150,7 +156,7 @@ type grouper struct {
 func (g *grouper) add(o *Operation, use valueUse) (group, rank int) {
 	id := writeID{o.Kind, o.Input}
 	id.input.IdempotencyKey = ""
-	if o.Kind == Delete || use.reads == 0 && !use.compared {
+	if o.Kind == Delete || (use.reads == 0 && !use.compared) {
 		id.input.Value = "" // no other operation depends on the value
 	}
 	group, known := g.indexes[id]
@@ -187,7 +193,8 @@ func (p *problem) events() []porcupine.Event {
 		events = append(events, event{o.earliest, 0, order, i}, event{o.latest, 1, order, i})
 	}
 	slices.SortFunc(events, func(a, b event) int {
-		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.isReturn, b.isReturn), cmp.Compare(a.order, b.order), cmp.Compare(a.op, b.op))
+		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.isReturn, b.isReturn), cmp.Compare(a.order, b.order),
+			cmp.Compare(a.op, b.op))
 	})
 	history := make([]porcupine.Event, len(events))
 	for i, e := range events {

@@ -47,7 +47,7 @@ func (m *moment) bound(o *Operation, shown Item) {
 	if !r.read() {
 		return
 	}
-	switch before := r.revision < shown.Revision || r.revision == shown.Revision && !r.observer; {
+	switch before := r.revision < shown.Revision || (r.revision == shown.Revision && !r.observer); {
 	case before && o.Call > m.from:
 		m.from, m.fromKey = o.Call, o.Key
 	case r.revision > shown.Revision && o.Return < m.to:
@@ -70,6 +70,7 @@ func (s *splitter) narrowSnapshot(o *Operation) {
 	}
 	key := s.of(m.toKey)
 	key.noMoment = true
-	key.found.add("a snapshot by client %d shows a state that never was: the key %s as it was until %d at the latest, and %s as it was from %d on at the earliest",
+	key.found.add("a snapshot by client %d shows a state that never was: the key %s as it was until %d at the "+
+		"latest, and %s as it was from %d on at the earliest",
 		o.Client, format.Quote(m.toKey), m.to, format.Quote(m.fromKey), m.from)
 }

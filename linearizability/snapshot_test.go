@@ -23,7 +23,11 @@ func TestSnapshotIsOfOneMoment(t *testing.T) {
 		{"all", []Item{a2, b1}, ""},
 		{"before b", []Item{a2}, ""},
 		{"before a", nil, ""},
-		{"the old a with the new b", []Item{a1, b1}, `a state that never was: the key "a" as it was until 4 at the latest, and "b" as it was from 5`},
+		{
+			"the old a with the new b",
+			[]Item{a1, b1},
+			`a state that never was: the key "a" as it was until 4 at the latest, and "b" as it was from 5`,
+		},
 		{"the wrong value", []Item{{"a", "x", 2}, b1}, ""},
 	} {
 		asListing := list(0, 9, Listing{Items: c.items})
@@ -43,7 +47,8 @@ func TestSnapshotIsOfOneMoment(t *testing.T) {
 			{Index: 2, Kind: Put, Key: "a", Input: Input{Value: "2"}, Output: Output{Result: OK, Revision: 2}},
 			{Index: 3, Kind: Put, Key: "b", Input: Input{Value: "3"}, Output: Output{Result: OK, Revision: 1}},
 		}
-		if both := Check(context.Background(), append(slices.Clone(history), snapshot), Options{Commits: commits}); both.Verdict != report.Verdict {
+		both := Check(context.Background(), append(slices.Clone(history), snapshot), Options{Commits: commits})
+		if both.Verdict != report.Verdict {
 			t.Errorf("%s: with the commit log it is %s", c.name, both.Verdict)
 		}
 		if c.want != "" && weaker.Verdict != Linearizable {
@@ -77,9 +82,14 @@ func TestSnapshotsOfCorrectStores(t *testing.T) {
 						now = Item{}
 						o = Operation{Kind: Delete, Outcome: Applied, Output: Output{Result: OK}}
 					case now.Key != "":
-						o = Operation{Kind: Get, Outcome: Applied, Output: Output{Result: OK, Value: now.Value, Revision: now.Revision}}
+						o = Operation{
+							Kind:    Get,
+							Outcome: Applied,
+							Output:  Output{Result: OK, Value: now.Value, Revision: now.Revision},
+						}
 					}
-					call, back := time-int64(rapid.IntRange(0, 6).Draw(t, "call")), time+int64(rapid.IntRange(0, 6).Draw(t, "return"))
+					call := time - int64(rapid.IntRange(0, 6).Draw(t, "call"))
+					back := time + int64(rapid.IntRange(0, 6).Draw(t, "return"))
 					history = append(history, keyed(key, at(call, back, o)))
 				}
 				versions[k] = append(versions[k], now)

@@ -111,7 +111,9 @@ func (s *splitter) splitLists() {
 func (o *Operation) getOf(key string) Operation {
 	g := *o
 	g.Kind, g.Key, g.Listing, g.Receipt, g.Output = Get, key, nil, nil, Output{Result: Absent}
-	i, found := slices.BinarySearchFunc(o.Listing.Items, key, func(item Item, key string) int { return strings.Compare(item.Key, key) })
+	i, found := slices.BinarySearchFunc(o.Listing.Items, key, func(item Item, key string) int {
+		return strings.Compare(item.Key, key)
+	})
 	if found {
 		item := o.Listing.Items[i]
 		g.Output = Output{Result: OK, Value: item.Value, Revision: item.Revision}

@@ -49,10 +49,12 @@ func (p *part) merge(attempts []Operation) []Operation {
 		if o.Output.Result != "" {
 			switch {
 			case !same:
-				p.found.add("two different writes were executed under the idempotency key %s: %s and %s", format.Quote(write.Input.IdempotencyKey), first, o)
+				p.found.add("two different writes were executed under the idempotency key %s: %s and %s",
+					format.Quote(write.Input.IdempotencyKey), first, o)
 				return attempts
 			case !sameReply(&write, o):
-				p.found.add("two different replies under the idempotency key %s: %s and %s", format.Quote(write.Input.IdempotencyKey), first, o)
+				p.found.add("two different replies under the idempotency key %s: %s and %s",
+					format.Quote(write.Input.IdempotencyKey), first, o)
 				return attempts
 			}
 			// not every reply to a delete has the revision

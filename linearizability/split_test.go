@@ -23,7 +23,8 @@ func keyed(key string, o Operation) Operation {
 
 func TestListingsAreReadsOfEachKey(t *testing.T) {
 	history := []Operation{
-		keyed("a", at(1, 2, put("1", 1))), keyed("b", at(1, 2, put("2", 1))), keyed("ba", at(9, 10, put("3", 2))), keyed("c", at(1, 2, put("4", 1))),
+		keyed("a", at(1, 2, put("1", 1))), keyed("b", at(1, 2, put("2", 1))), keyed("ba", at(9, 10, put("3", 2))),
+		keyed("c", at(1, 2, put("4", 1))),
 	}
 	items := func(all ...Item) []Item { return all }
 	a, b, ba, c := Item{"a", "1", 1}, Item{"b", "2", 1}, Item{"ba", "3", 2}, Item{"c", "4", 1}
@@ -66,16 +67,72 @@ func TestIdempotencyKeysMakeOneWrite(t *testing.T) {
 		want    Verdict
 		history []Operation
 	}{
-		{"repeated late", Linearizable, []Operation{idempotent("q", at(1, 2, put("a", 1))), at(3, 4, put("b", 2)), idempotent("q", at(5, 6, put("a", 1))), at(7, 8, read("b", 2))}},
-		{"refusal repeated", Linearizable, []Operation{idempotent("q", at(1, 2, refused(update("a", 0), 0))), at(3, 4, put("b", 1)), idempotent("q", at(5, 6, refused(update("a", 0), 0)))}},
-		{"executed again", Violation, []Operation{idempotent("q", at(1, 2, put("a", 1))), idempotent("q", at(3, 4, put("a", 2)))}},
-		{"two requests under one key", Violation, []Operation{idempotent("q", at(1, 2, put("a", 1))), idempotent("q", at(3, 4, put("b", 2)))}},
-		{"two requests, one reply", Violation, []Operation{idempotent("q", at(1, 2, put("a", 1))), idempotent("q", at(3, 4, put("b", 1)))}},
-		{"lost attempt is the same write", Violation, []Operation{idempotent("q", lost(1, put("a", 0))), at(3, 4, read("a", 1)), idempotent("q", at(5, 6, put("a", 2)))}},
-		{"lost attempt of another request is never executed", Violation, []Operation{idempotent("q", lost(1, put("a", 0))), idempotent("q", at(2, 3, put("b", 1))), at(4, 5, read("a", 2))}},
-		{"lost twice, executed once", Violation, []Operation{idempotent("q", lost(1, put("a", 0))), idempotent("q", lost(2, put("a", 0))), at(3, 4, read("a", 1)), at(5, 6, read("a", 2))}},
-		{"effect before the answered one was called", Linearizable, []Operation{idempotent("q", lost(1, put("a", 0))), at(2, 3, read("a", 1)), idempotent("q", at(5, 6, put("a", 1)))}},
-		{"deletes with and without revision", Linearizable, []Operation{at(1, 2, put("a", 1)), idempotent("q", at(3, 4, del(0))), idempotent("q", at(5, 6, del(2)))}},
+		{
+			"repeated late",
+			Linearizable,
+			[]Operation{
+				idempotent("q", at(1, 2, put("a", 1))), at(3, 4, put("b", 2)), idempotent("q", at(5, 6, put("a", 1))),
+				at(7, 8, read("b", 2)),
+			},
+		},
+		{
+			"refusal repeated",
+			Linearizable,
+			[]Operation{
+				idempotent("q", at(1, 2, refused(update("a", 0), 0))),
+				at(3, 4, put("b", 1)),
+				idempotent("q", at(5, 6, refused(update("a", 0), 0))),
+			},
+		},
+		{
+			"executed again",
+			Violation,
+			[]Operation{idempotent("q", at(1, 2, put("a", 1))), idempotent("q", at(3, 4, put("a", 2)))},
+		},
+		{
+			"two requests under one key",
+			Violation,
+			[]Operation{idempotent("q", at(1, 2, put("a", 1))), idempotent("q", at(3, 4, put("b", 2)))},
+		},
+		{
+			"two requests, one reply",
+			Violation,
+			[]Operation{idempotent("q", at(1, 2, put("a", 1))), idempotent("q", at(3, 4, put("b", 1)))},
+		},
+		{
+			"lost attempt is the same write",
+			Violation,
+			[]Operation{
+				idempotent("q", lost(1, put("a", 0))), at(3, 4, read("a", 1)), idempotent("q", at(5, 6, put("a", 2))),
+			},
+		},
+		{
+			"lost attempt of another request is never executed",
+			Violation,
+			[]Operation{
+				idempotent("q", lost(1, put("a", 0))), idempotent("q", at(2, 3, put("b", 1))), at(4, 5, read("a", 2)),
+			},
+		},
+		{
+			"lost twice, executed once",
+			Violation,
+			[]Operation{
+				idempotent("q", lost(1, put("a", 0))), idempotent("q", lost(2, put("a", 0))), at(3, 4, read("a", 1)),
+				at(5, 6, read("a", 2)),
+			},
+		},
+		{
+			"effect before the answered one was called",
+			Linearizable,
+			[]Operation{
+				idempotent("q", lost(1, put("a", 0))), at(2, 3, read("a", 1)), idempotent("q", at(5, 6, put("a", 1))),
+			},
+		},
+		{
+			"deletes with and without revision",
+			Linearizable,
+			[]Operation{at(1, 2, put("a", 1)), idempotent("q", at(3, 4, del(0))), idempotent("q", at(5, 6, del(2)))},
+		},
 	} {
 		if got := Check(context.Background(), c.history, Options{}).Verdict; got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
@@ -118,7 +175,8 @@ func hasRegisterLinearization(s state, rest []Operation) bool {
 		case o.Outcome == Unknown:
 			fits = true
 		case o.Kind == Get:
-			fits = o.Output.Result == Absent && !s.present || o.Output.Result == OK && s.present && s.value == o.Output.Value
+			fits = (o.Output.Result == Absent && !s.present) ||
+				(o.Output.Result == OK && s.present && s.value == o.Output.Value)
 		}
 		if !holds {
 			next = s
@@ -151,7 +209,13 @@ func TestRegisterAgreesWithBruteForce(t *testing.T) {
 		value := rapid.SampledFrom([]string{"1", "2", "3"})
 		var history []Operation
 		for i := range rapid.IntRange(1, 7).Draw(t, "n") {
-			o := Operation{Key: "k", Client: i, Outcome: Applied, Output: Output{Result: OK}, Kind: rapid.SampledFrom([]Kind{Put, Create, CAS, Delete, Get, Get, Get}).Draw(t, "kind")}
+			o := Operation{
+				Key:     "k",
+				Client:  i,
+				Outcome: Applied,
+				Output:  Output{Result: OK},
+				Kind:    rapid.SampledFrom([]Kind{Put, Create, CAS, Delete, Get, Get, Get}).Draw(t, "kind"),
+			}
 			o.Call = rapid.Int64Range(0, 40).Draw(t, "call")
 			o.Return = o.Call + rapid.Int64Range(0, 20).Draw(t, "took")
 			switch o.Kind {
@@ -217,7 +281,10 @@ func TestSearchStopsAtMemoryLimit(t *testing.T) {
 func TestProgressCountsEveryKey(t *testing.T) {
 	w := runStore(storeConfig{seed: 1, clients: 4, keys: 9, operations: 200, reads: 50})
 	var seen []Progress
-	report := Check(context.Background(), w.history, Options{Workers: 4, Progress: func(p Progress) { seen = append(seen, p) }})
+	report := Check(context.Background(), w.history, Options{
+		Workers:  4,
+		Progress: func(p Progress) { seen = append(seen, p) },
+	})
 	last := seen[len(seen)-1]
 	want := Progress{Keys: 9, TotalKeys: 9, Operations: report.Judged, TotalOperations: report.Judged}
 	if len(seen) != 9 || last != want {

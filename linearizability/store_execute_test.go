@@ -43,7 +43,13 @@ func (st *testStore) receipt(k *storeKey) *Receipt {
 	if !st.receipts {
 		return nil
 	}
-	return &Receipt{Shard: uint32(k.shard), Epoch: 1, Term: 2, Index: st.shards[k.shard].index, Consistency: "linearizable; leader"}
+	return &Receipt{
+		Shard:       uint32(k.shard),
+		Epoch:       1,
+		Term:        2,
+		Index:       st.shards[k.shard].index,
+		Consistency: "linearizable; leader",
+	}
 }
 
 // write executes a write, once for each idempotency key, and adds a commit.
@@ -56,7 +62,14 @@ func (st *testStore) write(a *attempt) {
 	} else {
 		shard.position++
 	}
-	c := Commit{Shard: uint32(k.shard), Index: shard.index, Position: shard.position, Kind: o.Kind, Key: o.Key, Input: o.Input}
+	c := Commit{
+		Shard:    uint32(k.shard),
+		Index:    shard.index,
+		Position: shard.position,
+		Kind:     o.Kind,
+		Key:      o.Key,
+		Input:    o.Input,
+	}
 	first, known := k.first[o.Input.IdempotencyKey]
 	known = known && o.Input.IdempotencyKey != ""
 	if known && !st.inject(duplicatedWrite) {
@@ -106,7 +119,7 @@ func (st *testStore) change(a *attempt) Output {
 		*k.revision = low
 		return o.Output
 	}
-	lose := o.Kind != Delete && st.inject(lostWrite) || o.Kind == Delete && st.inject(lostDelete)
+	lose := (o.Kind != Delete && st.inject(lostWrite)) || (o.Kind == Delete && st.inject(lostDelete))
 	if !lose {
 		k.past = append(k.past, before)
 		k.state = after

@@ -53,7 +53,9 @@ const (
 	nonAtomicCAS    defect = "non-atomic cas"
 )
 
-var defects = []defect{staleRead, lostWrite, lostDelete, duplicatedWrite, reordered, phantomValue, wrongRevision, nonAtomicCAS}
+var defects = []defect{
+	staleRead, lostWrite, lostDelete, duplicatedWrite, reordered, phantomValue, wrongRevision, nonAtomicCAS,
+}
 
 type storeKey struct {
 	name     string
@@ -141,17 +143,25 @@ func (st *testStore) call(client int, again *Operation) *attempt {
 		return a
 	}
 	if st.percent(st.lists) {
-		return &attempt{op: Operation{Kind: List, Listing: &Listing{Prefix: "k"}, Call: st.now, Client: client, Node: "n0"}}
+		return &attempt{
+			op: Operation{Kind: List, Listing: &Listing{Prefix: "k"}, Call: st.now, Client: client, Node: "n0"},
+		}
 	}
 	key := st.keys[st.random.IntN(len(st.keys))]
-	o := Operation{Kind: Get, Key: key.name, Call: st.now, Client: client, Node: fmt.Sprintf("s%dn%d", key.shard, st.random.IntN(3))}
+	o := Operation{
+		Kind:   Get,
+		Key:    key.name,
+		Call:   st.now,
+		Client: client,
+		Node:   fmt.Sprintf("s%dn%d", key.shard, st.random.IntN(3)),
+	}
 	if !st.percent(st.reads) {
 		o.Kind = []Kind{Put, Put, Create, Update, CAS, CAS, CAS, Delete, Delete}[st.random.IntN(9)]
 	}
 	if !o.Kind.reads() && o.Kind != Delete {
 		o.Input.Value = fmt.Sprintf("v%d", st.now)
 	}
-	if o.Kind == CAS || o.Kind == Delete && st.percent(50) {
+	if o.Kind == CAS || (o.Kind == Delete && st.percent(50)) {
 		o.Input.Revision = max(1, key.state.revision)
 	}
 	a := &attempt{op: o, key: key, seen: key.state}

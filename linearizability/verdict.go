@@ -69,7 +69,7 @@ func (k *KeyReport) violating() []Operation {
 
 // timeKnown reports whether it is known when the violation becomes visible.
 func (k *KeyReport) timeKnown() bool {
-	return k.Prefix != nil || k.Verdict != Linearizable && k.visibleAt != UnknownTime
+	return k.Prefix != nil || (k.Verdict != Linearizable && k.visibleAt != UnknownTime)
 }
 
 // VisibleWith returns the operation whose reply makes the violation visible, or nil if that is not
@@ -86,8 +86,10 @@ type Report struct {
 	Verdict    Verdict
 	Operations int // in the history
 	Judged     int // of those: the operations that were checked
-	Dropped    int // not checked because they carry no information: failed reads, and writes not applied without a result
-	Weak       int // not checked because they asked for a weaker consistency than linearizable
+	// not checked because they carry no information: failed reads, and writes not applied without a
+	// result
+	Dropped int
+	Weak    int // not checked because they asked for a weaker consistency than linearizable
 	// Keys has the most severe verdicts first, and among equal verdicts the shortest history.
 	Keys    []KeyReport
 	Elapsed time.Duration

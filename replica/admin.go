@@ -103,7 +103,9 @@ func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split s
 	case store.Uninitialised:
 		return split, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
 	default:
-		return split, wire.Errorf(wire.CodeConflict, "shard %d cannot perform this split now: it has just split, or another split of the shard is not finished", split.Parent)
+		return split, wire.Errorf(wire.CodeConflict,
+			"shard %d cannot perform this split now: it has just split, or another split of the shard is not finished",
+			split.Parent)
 	}
 }
 

@@ -12,18 +12,28 @@ import (
 
 // Dump implements kv.Replica.
 func (r *Replica) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpHeader, error) {
-	view, _, err := r.readUnlocked(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func([]byte) bool { return !acceptLocks })
+	view, _, err := r.readUnlocked(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func([]byte) bool {
+		return !acceptLocks
+	})
 	if err != nil {
 		return nil, kv.DumpHeader{}, err
 	}
 	if view.HasLocks() && !acceptLocks { // another shard may already have executed its part of the transaction
-		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeBackupDisturbed, "transactions were under way at each attempt to read all shards at one moment: try again")
+		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeBackupDisturbed,
+			"transactions were under way at each attempt to read all shards at one moment: try again")
 	}
 	if _, known := view.Identity(); !known {
 		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	table, _ := TableOf(view)
-	header := kv.DumpHeader{Index: view.Index(), Buckets: view.Buckets(), Keys: view.Count(store.KeyRange{}), HighestRevision: uint64(view.Revision()), Tokens: table.Tokens, Locks: view.Locks()}
+	header := kv.DumpHeader{
+		Index:           view.Index(),
+		Buckets:         view.Buckets(),
+		Keys:            view.Count(store.KeyRange{}),
+		HighestRevision: uint64(view.Revision()),
+		Tokens:          table.Tokens,
+		Locks:           view.Locks(),
+	}
 	return r.rowsOf(view, kv.ShardScan{Limit: math.MaxInt}), header, nil
 }
 
@@ -33,7 +43,13 @@ func (a *Admin) Summary(ctx context.Context) (kv.ShardSummary, error) {
 	if err != nil {
 		return kv.ShardSummary{}, err
 	}
-	return kv.ShardSummary{Index: view.Index(), Buckets: view.Buckets(), HighestRevision: view.Revision(), InUse: view.Keys() > 0 || view.HasLocks(), Restoring: view.RestoreRevision()}, nil
+	return kv.ShardSummary{
+		Index:           view.Index(),
+		Buckets:         view.Buckets(),
+		HighestRevision: view.Revision(),
+		InUse:           view.Keys() > 0 || view.HasLocks(),
+		Restoring:       view.RestoreRevision(),
+	}, nil
 }
 
 // HoldWrites implements kv.ReplicaAdmin.
@@ -52,7 +68,10 @@ func (a *Admin) ReleaseWrites(_ context.Context, id string) error {
 
 // PrepareRestore implements kv.ReplicaAdmin.
 func (a *Admin) PrepareRestore(ctx context.Context, baseRevision store.Revision) error {
-	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandPrepareRestore, BaseRevision: baseRevision})
+	applied, err := a.controller.Propose(ctx, store.Command{
+		Kind:         store.CommandPrepareRestore,
+		BaseRevision: baseRevision,
+	})
 	if err != nil {
 		return err
 	}
@@ -62,6 +81,7 @@ func (a *Admin) PrepareRestore(ctx context.Context, baseRevision store.Revision)
 	case store.Uninitialised:
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
 	default:
-		return wire.Errorf(wire.CodeConflict, "shard %d is not empty: restore into a new cluster; a restore that was interrupted can be resumed only with the same backup, and only if nobody else has written since", a.shard)
+		return wire.Errorf(wire.CodeConflict, "shard %d is not empty: restore into a new cluster; a restore that was "+
+			"interrupted can be resumed only with the same backup, and only if nobody else has written since", a.shard)
 	}
 }

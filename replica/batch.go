@@ -17,7 +17,9 @@ import (
 const batchWindow = kv.MaxAutoBatch
 
 // ExecuteBatch implements kv.Replica.
-func (r *Replica) ExecuteBatch(ctx context.Context, requests []*kv.Request, o kv.BatchOptions) (kv.ShardResults, error) {
+func (r *Replica) ExecuteBatch(
+	ctx context.Context, requests []*kv.Request, o kv.BatchOptions,
+) (kv.ShardResults, error) {
 	needsLeader := !o.Auto || kv.HasWrites(requests)
 	if needsLeader && !r.Leads() {
 		return nil, r.notLeading()
@@ -138,7 +140,8 @@ func (b *batchRun) runInOrder(ctx context.Context) {
 	b.noOps = map[int]store.Command{}
 	for i, req := range b.requests {
 		if ctx.Err() != nil {
-			b.results[i].Err = wire.Errorf(wire.CodeOverloaded, "the batch timed out before this operation was started: send it again, in a smaller batch")
+			b.results[i].Err = wire.Errorf(wire.CodeOverloaded,
+				"the batch timed out before this operation was started: send it again, in a smaller batch")
 			continue
 		}
 		if !req.Operation.Reads() && b.readKeys[string(req.Key)] {
@@ -190,7 +193,8 @@ func (b *batchRun) hasMoved(key []byte) bool {
 // will answer. If batchWindow writes are in progress, it first waits for the older half of them.
 func (b *batchRun) start(ctx context.Context, at int, command store.Command) (proposed bool) {
 	c := b.replica.controller
-	if b.requests[at].Operation.Reads() || c.IsNoOp(&command) && (b.options.Auto || !writesKey(b.writes, command.Key)) {
+	if b.requests[at].Operation.Reads() ||
+		(c.IsNoOp(&command) && (b.options.Auto || !writesKey(b.writes, command.Key))) {
 		b.gets = append(b.gets, at)
 		return false
 	}
@@ -229,7 +233,9 @@ func (b *batchRun) awaitWrites(ctx context.Context, n int) {
 		case result.Reply.Code != wire.CodeLocked:
 		case b.options.Auto:
 			b.sendAlone(w.at, "a transaction holds the key")
-		case !writesKey(b.writes[i+1:], w.command.Key): // retry the locked write, unless a later write to the same key may already have been executed
+		case !writesKey(b.writes[i+1:], w.command.Key):
+			// retry the locked write, unless a later write to the same key may already have been
+			// executed
 			result.Reply, result.Err = b.replica.write(ctx, b.requests[w.at], w.command)
 		}
 	}

@@ -33,13 +33,15 @@ func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 // linearizable read finds such a row, it has the leader write its time to the log, and then reads
 // again. The replica must not simply hide the row, because a later read at a replica with a slower
 // clock could show the row again.
-func (r *Replica) readUnexpired(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool, keys ...[]byte) (*store.View, wire.Receipt, error) {
+func (r *Replica) readUnexpired(
+	ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool, keys ...[]byte,
+) (*store.View, wire.Receipt, error) {
 	view, read, err := r.readUnlocked(ctx, o, isOfInterest)
 	if err != nil || o.Consistency == wire.Stale || o.Consistency == wire.Bounded {
 		return view, read, err
 	}
 	now := controller.WallClock()
-	isDue := view.ShowsDueRow(now, keys...) || len(keys) == 0 && view.ShowsDueRowWhere(now, isOfInterest)
+	isDue := view.ShowsDueRow(now, keys...) || (len(keys) == 0 && view.ShowsDueRowWhere(now, isOfInterest))
 	if !isDue {
 		return view, read, nil
 	}
@@ -90,9 +92,12 @@ func (r *Replica) readable(view *store.View, key []byte) error {
 // slot's writes to one shard together; otherwise writes with sequence numbers could overtake each
 // other.
 func notOwner(shard wire.Shard, view *store.View, slot store.Slot, movedTo wire.Shard) *wire.Error {
-	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d does not belong to shard %d at epoch %d", slot, shard, view.Epoch())
+	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d does not belong to shard %d at epoch %d",
+		slot, shard, view.Epoch())
 	if movedTo != 0 {
-		refusal.Code, refusal.MovedTo, refusal.Moved = wire.CodeSlotMoved, movedTo, view.Ownership().HandedTo(movedTo).InSlot(slot).String()
+		refusal.Code = wire.CodeSlotMoved
+		refusal.MovedTo = movedTo
+		refusal.Moved = view.Ownership().HandedTo(movedTo).InSlot(slot).String()
 	}
 	return refusal
 }

@@ -13,7 +13,9 @@ import (
 // may already have been told that it committed, while the row here still has its old value. Locks
 // that are taken later can be ignored, because their transactions had not committed when the read
 // began.
-func (r *Replica) unlocked(ctx context.Context, view *store.View, isOfInterest func(key []byte) bool) (*store.View, error) {
+func (r *Replica) unlocked(
+	ctx context.Context, view *store.View, isOfInterest func(key []byte) bool,
+) (*store.View, error) {
 	if !view.HasLocks() {
 		return view, nil
 	}
@@ -43,7 +45,9 @@ func (r *Replica) unlocked(ctx context.Context, view *store.View, isOfInterest f
 // readUnlocked reads a view in which no key of interest may have been changed by a transaction that
 // was answered before. Only a stale read does not need that. For a bounded read
 // it is stricter than needed, but a lock does not say when the client got its reply.
-func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool) (*store.View, wire.Receipt, error) {
+func (r *Replica) readUnlocked(
+	ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool,
+) (*store.View, wire.Receipt, error) {
 	view, read, err := r.controller.Read(ctx, o)
 	if err != nil || o.Consistency == wire.Stale || !view.HasLocks() {
 		return view, read, err

@@ -10,7 +10,9 @@ import (
 )
 
 // Operations implements kv.Replica.
-func (r *Replica) Operations(ctx context.Context, key string) (found []kv.OperationRecord, owned store.BucketSet, err error) {
+func (r *Replica) Operations(
+	ctx context.Context, key string,
+) (found []kv.OperationRecord, owned store.BucketSet, err error) {
 	view, read, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
 		return nil, owned, err

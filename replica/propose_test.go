@@ -43,7 +43,9 @@ func TestPrepareWaitsForALockAsItsPolicySays(t *testing.T) {
 			timer := time.AfterFunc(test.heldFor, lockKey(t, r, key))
 			defer timer.Stop()
 			prepare := store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &store.Transaction{
-				ID: store.TransactionID{1}, Keys: [][]byte{key}, Then: []store.Command{{Kind: store.CommandGet, Key: key}},
+				ID:   store.TransactionID{1},
+				Keys: [][]byte{key},
+				Then: []store.Command{{Kind: store.CommandGet, Key: key}},
 			}}
 			began := time.Now()
 			applied, err := r.Propose(t.Context(), prepare, test.locks)

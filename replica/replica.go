@@ -29,7 +29,8 @@ type Replica struct {
 	opt        Options
 	slow       *slowReplies
 	watches    watches
-	trackValue func(w kv.Connection, size int64) (sent func()) // the method value slow.trackValue, stored to avoid an allocation per read
+	// the method value slow.trackValue, stored to avoid an allocation per read
+	trackValue func(w kv.Connection, size int64) (sent func())
 	traffic    traffic
 }
 
@@ -75,7 +76,14 @@ func (r *Replica) SlotUsage() (all []kv.SlotUsage) {
 	view := r.controller.View()
 	for slot := range view.Buckets().Slots {
 		keys, bytes := view.SlotSize(slot)
-		all = append(all, kv.SlotUsage{Shard: r.shard, Index: view.Index(), Slot: slot, Keys: keys, Bytes: bytes, Operations: r.traffic.bySlot[slot].Load()})
+		all = append(all, kv.SlotUsage{
+			Shard:      r.shard,
+			Index:      view.Index(),
+			Slot:       slot,
+			Keys:       keys,
+			Bytes:      bytes,
+			Operations: r.traffic.bySlot[slot].Load(),
+		})
 	}
 	return all
 }

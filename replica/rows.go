@@ -62,7 +62,8 @@ func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Reche
 		return found, err
 	}
 	found.Written = view.Index() != query.Since.Index
-	if found.Written && (view.Buckets() != query.Since.Buckets || view.MayHaveChanged(query.Keys, query.Since.Revision)) {
+	if found.Written &&
+		(view.Buckets() != query.Since.Buckets || view.MayHaveChanged(query.Keys, query.Since.Revision)) {
 		return kv.Rechecked{Changed: true}, nil
 	}
 	if !query.NoWait {
@@ -83,7 +84,13 @@ func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Reche
 }
 
 func (r *Replica) rowsOf(view *store.View, query kv.ShardScan) *viewRows {
-	rows := &viewRows{keys: query.Selection, keysOnly: query.KeysOnly, expiresIn: r.controller.ExpiresIn, left: query.Limit, done: query.CountOnly}
+	rows := &viewRows{
+		keys:      query.Selection,
+		keysOnly:  query.KeysOnly,
+		expiresIn: r.controller.ExpiresIn,
+		left:      query.Limit,
+		done:      query.CountOnly,
+	}
 	rows.view.Store(view)
 	rows.reply = r.slow.beginListing(view, func() { rows.view.Store(nil) })
 	return rows
@@ -136,7 +143,12 @@ func (s *viewRows) entryOf(key []byte, row store.Row) wire.Entry {
 	if s.keys.CommonPrefix(key) != nil {
 		return wire.Entry{Key: key, Kind: wire.CommonPrefix}
 	}
-	entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision), ExpiresAt: wire.DeadlineAt(row.Deadline)}
+	entry := wire.Entry{
+		Key:       key,
+		Value:     row.Value,
+		Revision:  uint64(row.Revision),
+		ExpiresAt: wire.DeadlineAt(row.Deadline),
+	}
 	if row.Expires > 0 {
 		entry.TTL = uint64(s.expiresIn(row.Expires).Milliseconds())
 	}

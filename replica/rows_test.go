@@ -20,7 +20,11 @@ func TestRecheckReportsWhatHappenedSinceTheScan(t *testing.T) {
 		}}
 	}
 	decide := func(d store.Decision) store.Command {
-		return store.Command{Kind: store.CommandDecide, Key: other, Transaction: &store.Transaction{ID: ids[0], Decision: d}}
+		return store.Command{
+			Kind:        store.CommandDecide,
+			Key:         other,
+			Transaction: &store.Transaction{ID: ids[0], Decision: d},
+		}
 	}
 	for name, c := range map[string]struct {
 		since []store.Command
@@ -30,8 +34,10 @@ func TestRecheckReportsWhatHappenedSinceTheScan(t *testing.T) {
 		"put of a listed key":  {[]store.Command{put(listed)}, kv.Rechecked{Changed: true}},
 		"put of another key":   {[]store.Command{put(other)}, kv.Rechecked{Written: true}},
 		"lock of a listed key": {[]store.Command{lock(listed)}, kv.Rechecked{Written: true, Locking: ids}},
-		"commit":               {[]store.Command{lock(other), decide(store.ExecuteThen)}, kv.Rechecked{Written: true, Committed: ids}},
-		"abort":                {[]store.Command{lock(other), decide(store.Abort)}, kv.Rechecked{Written: true}},
+		"commit": {
+			[]store.Command{lock(other), decide(store.ExecuteThen)}, kv.Rechecked{Written: true, Committed: ids},
+		},
+		"abort": {[]store.Command{lock(other), decide(store.Abort)}, kv.Rechecked{Written: true}},
 	} {
 		memnet.Test(t, func(t *testing.T) {
 			r, keys := leadingReplica(t), store.Selection{Prefix: listed}
@@ -59,7 +65,11 @@ func TestRecheckFindsAKeyThatHasReachedItsDeadline(t *testing.T) {
 	for noWait, want := range map[bool]kv.Rechecked{false: {Changed: true}, true: {Due: true}} {
 		memnet.Test(t, func(t *testing.T) {
 			r, deadline := leadingReplica(t), time.Now().Add(100*time.Millisecond)
-			mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: []byte("k"), Deadline: uint64(deadline.UnixMilli())})
+			mustPropose(t, r, store.Command{
+				Kind:     store.CommandPut,
+				Key:      []byte("k"),
+				Deadline: uint64(deadline.UnixMilli()),
+			})
 			rows, header, err := r.Scan(t.Context(), kv.ShardScan{NoWait: noWait})
 			if err != nil {
 				t.Fatal(err)
@@ -69,7 +79,8 @@ func TestRecheckFindsAKeyThatHasReachedItsDeadline(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Until(deadline))
-			if got, err := r.Recheck(t.Context(), kv.Recheck{Since: header, NoWait: noWait}); !reflect.DeepEqual(got, want) {
+			if got, err := r.Recheck(t.Context(),
+				kv.Recheck{Since: header, NoWait: noWait}); !reflect.DeepEqual(got, want) {
 				t.Errorf("in a hold: %t: %+v (%v), want %+v", noWait, got, err, want)
 			}
 		})
@@ -97,7 +108,9 @@ func TestRecheckWithoutAHoldWaitsForLocks(t *testing.T) {
 func TestInspectReportsChangesAndLaterLocks(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		r, a, b := leadingReplica(t), []byte("a"), []byte("b")
-		part := &store.Transaction{Then: []store.Command{{Kind: store.CommandGet, Key: a}, {Kind: store.CommandGet, Key: b}}}
+		part := &store.Transaction{
+			Then: []store.Command{{Kind: store.CommandGet, Key: a}, {Kind: store.CommandGet, Key: b}},
+		}
 		inspect := func(since *store.Revision) kv.Inspected {
 			found, err := r.Inspect(t.Context(), part, since)
 			if err != nil {

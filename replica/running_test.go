@@ -31,9 +31,18 @@ func leadingReplica(t *testing.T) *Replica {
 	disk := raftstore.NewDisk(dir, 64<<10, time.Minute)
 	journal := raftstore.NewJournal(dir, 1<<20, disk, func() []string { return []string{dir} })
 	c, err := controller.Open(controller.Config{
-		Cluster: "c", Node: "n0", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20,
-		Members: []wire.Member{{ID: "n0", PeerAddress: listener.Addr().String()}}, Disks: map[string]string{"n0": "disk"},
-		DataDir: dir, Disk: disk, Journal: journal, Tuning: controller.DefaultTuning(), Dial: network.Dial,
+		Cluster:          "c",
+		Node:             "n0",
+		ShardCount:       1,
+		SlotFunction:     store.LastByte,
+		IdempotencyBytes: 1 << 20,
+		Members:          []wire.Member{{ID: "n0", PeerAddress: listener.Addr().String()}},
+		Disks:            map[string]string{"n0": "disk"},
+		DataDir:          dir,
+		Disk:             disk,
+		Journal:          journal,
+		Tuning:           controller.DefaultTuning(),
+		Dial:             network.Dial,
 	}, port)
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +57,10 @@ func leadingReplica(t *testing.T) *Replica {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if _, err := c.WaitView(ctx, func(v *store.View) bool { _, known := v.Identity(); return known }); err != nil {
+	if _, err := c.WaitView(ctx, func(v *store.View) bool {
+		_, known := v.Identity()
+		return known
+	}); err != nil {
 		t.Fatal(err)
 	}
 	synctest.Wait() // the view appears just before the leader accepts reads
@@ -72,9 +84,17 @@ func TestGetOfABatchSeesAWriteThatSeemedToHaveNoEffect(t *testing.T) {
 		go func() {
 			synctest.Wait() // until the batch waits
 			propose(store.Command{Kind: store.CommandPut, Key: key, Value: []byte("v")})
-			propose(store.Command{Kind: store.CommandFinish, Key: locked, Transaction: &store.Transaction{ID: id, Keys: keys, Decision: store.Abort}})
+			propose(store.Command{
+				Kind:        store.CommandFinish,
+				Key:         locked,
+				Transaction: &store.Transaction{ID: id, Keys: keys, Decision: store.Abort},
+			})
 		}()
-		batch := []*kv.Request{{Operation: kv.Delete, Key: key}, {Operation: kv.Get, Key: key}, {Operation: kv.Get, Key: locked}}
+		batch := []*kv.Request{
+			{Operation: kv.Delete, Key: key},
+			{Operation: kv.Get, Key: key},
+			{Operation: kv.Get, Key: locked},
+		}
 		results, err := r.ExecuteBatch(t.Context(), batch, kv.BatchOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -105,7 +125,8 @@ func TestWatchEndsWhenItsReplicaCloses(t *testing.T) {
 		}
 		r.Close()
 		updates, _ := queue.Wait(nil, time.Second)
-		if n := len(updates); n == 0 || updates[n-1].Err == nil || wire.AsError(updates[n-1].Err).Code != wire.CodeDraining {
+		n := len(updates)
+		if n == 0 || updates[n-1].Err == nil || wire.AsError(updates[n-1].Err).Code != wire.CodeDraining {
 			t.Errorf("the watch was not told to go on elsewhere: %+v", updates)
 		}
 	})
@@ -121,7 +142,11 @@ func TestKeyThatASplitHasMovedIsRefused(t *testing.T) {
 		}
 		_, getErr := r.Execute(t.Context(), &kv.Request{Operation: kv.Get, Key: key})
 		finish := store.Transaction{ID: store.TransactionID{1}, Keys: [][]byte{key}, Decision: store.ExecuteThen}
-		_, finishErr := r.Propose(t.Context(), store.Command{Kind: store.CommandFinish, Key: key, Transaction: &finish}, kv.FailAtLocks)
+		_, finishErr := r.Propose(t.Context(), store.Command{
+			Kind:        store.CommandFinish,
+			Key:         key,
+			Transaction: &finish,
+		}, kv.FailAtLocks)
 		for name, err := range map[string]error{"get": getErr, "finish": finishErr} {
 			if err == nil || wire.AsError(err).Code != wire.CodeSlotMoved {
 				t.Errorf("%s: %v, want %s", name, err, wire.CodeSlotMoved)
@@ -134,15 +159,21 @@ func TestRemovalAfterTheEndOfADrainIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		admin := leadingReplica(t).Admin()
 		change := func(kind store.CommandKind) error {
-			return admin.ChangeNode(t.Context(), kv.NodeChange{Kind: kind, Node: store.Node{Name: "b", Draining: kind != store.CommandCancelDrain}})
+			return admin.ChangeNode(t.Context(), kv.NodeChange{
+				Kind: kind,
+				Node: store.Node{Name: "b", Draining: kind != store.CommandCancelDrain},
+			})
 		}
-		if err := errors.Join(change(store.CommandRegisterNode), change(store.CommandDrainNode), change(store.CommandCancelDrain)); err != nil {
+		err := errors.Join(change(store.CommandRegisterNode), change(store.CommandDrainNode),
+			change(store.CommandCancelDrain))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := change(store.CommandRemoveNode); err == nil || wire.AsError(err).Code != wire.CodeConflict {
 			t.Errorf("after the drain was cancelled: %v", err)
 		}
-		if err := errors.Join(change(store.CommandDrainNode), change(store.CommandRemoveNode), change(store.CommandRemoveNode)); err != nil {
+		if err := errors.Join(change(store.CommandDrainNode), change(store.CommandRemoveNode),
+			change(store.CommandRemoveNode)); err != nil {
 			t.Errorf("during a drain, and repeated: %v", err)
 		}
 	})

@@ -196,5 +196,6 @@ func (r *slowReply) checkValue() {
 
 // errDropped returns the error for a listing or batch whose view was dropped to free memory.
 func errDropped() error {
-	return wire.Errorf(wire.CodeOverloaded, "so much was written since this reply began that this node has no memory for the old values: send a new request for the rest")
+	return wire.Errorf(wire.CodeOverloaded, "so much was written since this reply began that this node has no memory "+
+		"for the old values: send a new request for the rest")
 }

@@ -28,7 +28,10 @@ func rowsOfMachine(t *testing.T, rows, size int) (m *store.StateMachine, put fun
 	put = func(key string) {
 		apply(store.Command{Kind: store.CommandPut, Key: []byte(key), Value: make([]byte, size)})
 	}
-	apply(store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte}})
+	apply(store.Command{
+		Kind:     store.CommandInit,
+		Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte},
+	})
 	for i := range rows {
 		put(fmt.Sprintf("%04d", i))
 	}
@@ -60,7 +63,8 @@ func TestSlowListingEndsWhenMemoryIsShort(t *testing.T) {
 		}
 		s.check()
 		if slow.view.Load() == nil || b.Used() < 20*size {
-			t.Fatalf("20 rows were replaced: %d bytes are counted, view taken away: %v", b.Used(), slow.view.Load() == nil)
+			t.Fatalf("20 rows were replaced: %d bytes are counted, view taken away: %v",
+				b.Used(), slow.view.Load() == nil)
 		}
 		young := openRows(s, m.View())
 		defer young.Close()
@@ -69,7 +73,8 @@ func TestSlowListingEndsWhenMemoryIsShort(t *testing.T) {
 		}
 		s.check()
 		if slow.view.Load() != nil || young.view.Load() == nil {
-			t.Fatalf("65 and 45 rows were replaced since: views taken away: old %v, young %v", slow.view.Load() == nil, young.view.Load() == nil)
+			t.Fatalf("65 and 45 rows were replaced since: views taken away: old %v, young %v",
+				slow.view.Load() == nil, young.view.Load() == nil)
 		}
 		count, err := 0, error(nil)
 		for more := true; more; count++ {
@@ -94,7 +99,12 @@ func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
 		m, put := rowsOfMachine(t, 100, 10<<10)
 		r := &Replica{slow: newSlowReplies(budget.New(1<<20), m.View)}
 		row, _ := m.View().Get([]byte("0000"))
-		requests := []*kv.Request{{Operation: kv.Put}, {Operation: kv.Get}, {Operation: kv.Get}, {Operation: kv.Increment}}
+		requests := []*kv.Request{
+			{Operation: kv.Put},
+			{Operation: kv.Get},
+			{Operation: kv.Get},
+			{Operation: kv.Increment},
+		}
 		get, sum := kv.Result{Reply: kv.Reply{Value: row.Value}}, kv.Result{Reply: kv.Reply{Value: []byte("1")}}
 		results := newResults(requests, []kv.Result{{}, get, get, sum}, r.slow, m.View())
 		defer results.Close()
@@ -106,7 +116,8 @@ func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
 		}
 		r.slow.check()
 		for range 2 {
-			if reply, err := results.Next(); err == nil || wire.AsError(err).Outcome() != wire.NotApplied || reply.Value != nil {
+			reply, err := results.Next()
+			if err == nil || wire.AsError(err).Outcome() != wire.NotApplied || reply.Value != nil {
 				t.Errorf("a get: %d bytes, %v", len(reply.Value), err)
 			}
 		}

@@ -31,7 +31,9 @@ func (a *Admin) Table(ctx context.Context, after uint64, wait time.Duration) (wi
 		table, known := v.Table()
 		return known && table.Version > after
 	})
-	if err != nil && waiting.Err() == nil { // the replica is closing and its view will never change again, so the caller must ask another replica
+	// the replica is closing and its view will never change again, so the caller must ask another
+	// replica
+	if err != nil && waiting.Err() == nil {
 		return wire.Table{}, wire.Errorf(wire.CodeNotReady, "this replica is closing")
 	}
 	if err != nil {
@@ -76,9 +78,14 @@ func TableOf(view *store.View) (wire.Table, bool) {
 
 func tableBody(identity store.Identity, table store.Table) wire.Table {
 	body := wire.Table{
-		Cluster: identity.Cluster, Epoch: uint64(table.Epoch), Version: table.Version,
-		SlotFunction: identity.SlotFunction.String(), ShardCount: identity.ShardCount, Settings: wire.Settings(table.Settings),
-		Shards: membersBody(table.Shards), ReadReplicas: membersBody(table.ReadReplicas),
+		Cluster:      identity.Cluster,
+		Epoch:        uint64(table.Epoch),
+		Version:      table.Version,
+		SlotFunction: identity.SlotFunction.String(),
+		ShardCount:   identity.ShardCount,
+		Settings:     wire.Settings(table.Settings),
+		Shards:       membersBody(table.Shards),
+		ReadReplicas: membersBody(table.ReadReplicas),
 	}
 	kv.SetBuckets(&body, table.Buckets)
 	for _, n := range table.Nodes {
@@ -95,7 +102,12 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 		if split.State == store.SplitHandedOver {
 			state = "handed-over"
 		}
-		body.Splits = append(body.Splits, wire.Split{Shard: split.Parent, NewShard: split.NewShard, Slots: kv.SlotsIn(split.Buckets), State: state})
+		body.Splits = append(body.Splits, wire.Split{
+			Shard:    split.Parent,
+			NewShard: split.NewShard,
+			Slots:    kv.SlotsIn(split.Buckets),
+			State:    state,
+		})
 	}
 	return body
 }
@@ -154,7 +166,11 @@ func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
 			return err
 		}
 	}
-	applied, err := a.controller.Propose(ctx, store.Command{Kind: change.Kind, ClusterNode: &change.Node, Staying: change.Staying})
+	applied, err := a.controller.Propose(ctx, store.Command{
+		Kind:        change.Kind,
+		ClusterNode: &change.Node,
+		Staying:     change.Staying,
+	})
 	if err != nil {
 		return err
 	}
@@ -162,9 +178,12 @@ func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
 	case store.OK:
 		return nil
 	case store.PreconditionFailed:
-		return wire.Errorf(wire.CodeConflict, "another node was drained or removed at the same time, so node %s may be needed: try again", change.Node.Name)
+		return wire.Errorf(wire.CodeConflict,
+			"another node was drained or removed at the same time, so node %s may be needed: try again",
+			change.Node.Name)
 	case store.NodeRemoved:
-		return wire.Errorf(wire.CodeConflict, "node %s was removed from the cluster: give it an empty data directory to join again", change.Node.Name)
+		return wire.Errorf(wire.CodeConflict,
+			"node %s was removed from the cluster: give it an empty data directory to join again", change.Node.Name)
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
@@ -202,9 +221,11 @@ func (a *Admin) ChangeToken(ctx context.Context, change kv.TokenChange) error {
 	case store.OK:
 		return nil
 	case store.TokenExists:
-		return wire.Errorf(wire.CodeConflict, "a token named %s already exists: choose another name, or revoke that token first", kv.Quote(t.Name))
+		return wire.Errorf(wire.CodeConflict,
+			"a token named %s already exists: choose another name, or revoke that token first", kv.Quote(t.Name))
 	case store.TooManyTokens:
-		return wire.Errorf(wire.CodeConflict, "a limit is exceeded: a cluster can have at most %d tokens, and the prefixes of one token can have at most %d bytes", store.MaxTokens, store.MaxTokenPermissions)
+		return wire.Errorf(wire.CodeConflict, "a limit is exceeded: a cluster can have at most %d tokens, "+
+			"and the prefixes of one token can have at most %d bytes", store.MaxTokens, store.MaxTokenPermissions)
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
@@ -220,7 +241,10 @@ func (a *Admin) ChangeSettings(ctx context.Context, change wire.SettingsChange) 
 			return wire.Settings{}, wire.Invalid("%v", err)
 		}
 	}
-	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandChangeSettings, Settings: new(store.SettingsChange(change))})
+	applied, err := a.controller.Propose(ctx, store.Command{
+		Kind:     store.CommandChangeSettings,
+		Settings: new(store.SettingsChange(change)),
+	})
 	if err != nil {
 		return wire.Settings{}, err
 	}

@@ -11,8 +11,9 @@ import (
 
 // traffic counts the reads and writes of single keys that this replica has answered.
 type traffic struct {
-	bySlot   [store.SlotCount]atomic.Uint64
-	byBucket atomic.Pointer[bucketCounts] // set only while measure runs, because counting by bucket requires hashing each key
+	bySlot [store.SlotCount]atomic.Uint64
+	// set only while measure runs, because counting by bucket requires hashing each key
+	byBucket atomic.Pointer[bucketCounts]
 }
 
 type bucketCounts [store.BucketCount]atomic.Uint32

@@ -47,7 +47,9 @@ func (o *watch) needsMoreThan(c *store.Change) bool { return o.query.Previous &&
 
 func (w *watches) init(c *controller.Controller, shard wire.Shard) {
 	w.controller, w.shard = c, shard
-	w.mu.byKey, w.mu.byStart, w.mu.lengths = map[string]map[*watch]struct{}{}, map[string]map[*watch]struct{}{}, map[int]int{}
+	w.mu.byKey = map[string]map[*watch]struct{}{}
+	w.mu.byStart = map[string]map[*watch]struct{}{}
+	w.mu.lengths = map[int]int{}
 }
 
 // subscription is the handle of a watch.
@@ -132,7 +134,8 @@ func errClosing() *wire.Error {
 }
 
 func errWatchGap() *wire.Error {
-	return wire.Errorf(wire.CodeWatchGap, "the changes since this position are not available, because it is too old or belongs to other data: start a new watch without a position")
+	return wire.Errorf(wire.CodeWatchGap, "the changes since this position are not available, because it is too old "+
+		"or belongs to other data: start a new watch without a position")
 }
 
 func (o subscription) Start() store.Revision { return o.start }
@@ -327,7 +330,11 @@ func (w *watches) passOnChange(c *store.Change) {
 }
 
 func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
-	change := &kv.KeyChange{At: store.ShardRevision{Shard: w.shard, Revision: c.Revision}, Revision: uint64(c.Revision), Key: c.Key()}
+	change := &kv.KeyChange{
+		At:       store.ShardRevision{Shard: w.shard, Revision: c.Revision},
+		Revision: uint64(c.Revision),
+		Key:      c.Key(),
+	}
 	switch c.Kind {
 	case store.Stored:
 		change.Kind = "put"
@@ -378,7 +385,11 @@ func (w *watches) confirmLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		_, _, err := w.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Bounded, MaxStale: confirmInterval, Timeout: confirmInterval})
+		_, _, err := w.controller.Read(ctx, controller.ReadOptions{
+			Consistency: wire.Bounded,
+			MaxStale:    confirmInterval,
+			Timeout:     confirmInterval,
+		})
 		if err == nil {
 			confirmed = time.Now()
 		} else if ctx.Err() == nil && time.Since(confirmed) >= maxUnconfirmed {
@@ -388,7 +399,8 @@ func (w *watches) confirmLoop(ctx context.Context) {
 }
 
 func (w *watches) endUnconfirmed(cause error) {
-	reason := wire.Errorf(wire.CodeNotReady, "this replica may miss changes: resume the watch at another replica (%v)", cause)
+	reason := wire.Errorf(wire.CodeNotReady, "this replica may miss changes: resume the watch at another replica (%v)",
+		cause)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.endIf(func(*watch) *wire.Error { return reason })

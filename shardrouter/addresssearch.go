@@ -77,7 +77,8 @@ func (s *addressSearch) run(ctx context.Context) {
 func (s *addressSearch) needsOthers(self wire.Node) bool {
 	listed, _ := s.dir.Routing().Node(self.Name)
 	hasNoLeader := func(local kv.Target) bool { return local.Local.Leader() == "" }
-	return listed.Disk == self.Disk && listed.PeerAddress != self.PeerAddress || slices.ContainsFunc(s.dir.Locals(), hasNoLeader)
+	return (listed.Disk == self.Disk && listed.PeerAddress != self.PeerAddress) ||
+		slices.ContainsFunc(s.dir.Locals(), hasNoLeader)
 }
 
 func (s *addressSearch) ownContact() (own kv.Contact, hasJoined bool) {
@@ -97,7 +98,12 @@ func (s *addressSearch) ownContact() (own kv.Contact, hasJoined bool) {
 	}
 	slices.Sort(addresses)
 	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == "" })
-	return kv.Contact{Node: *self, TableVersion: routing.Table.Version, NeedsOthers: s.needsOthers(*self), Addresses: addresses}, true
+	return kv.Contact{
+		Node:         *self,
+		TableVersion: routing.Table.Version,
+		NeedsOthers:  s.needsOthers(*self),
+		Addresses:    addresses,
+	}, true
 }
 
 func (s *addressSearch) callers() []string {
@@ -125,7 +131,8 @@ func (s *addressSearch) Contact(_ context.Context, caller kv.Contact) (kv.Contac
 	if !hasJoined {
 		return own, kv.ErrNoCluster
 	}
-	if caller.Node.Name != own.Node.Name && (caller.NeedsOthers || own.NeedsOthers || caller.TableVersion > own.TableVersion) {
+	if caller.Node.Name != own.Node.Name &&
+		(caller.NeedsOthers || own.NeedsOthers || caller.TableVersion > own.TableVersion) {
 		s.mu.Lock()
 		s.mu.callers[caller.Node.PeerAddress] = time.Now()
 		if host := caller.SourceHost; host != "" {
@@ -157,7 +164,9 @@ func (s *addressSearch) callAll(ctx context.Context, own kv.Contact) map[string]
 				continue
 			}
 			answered[some[i]] = reply.Node
-			queue = append(queue, slices.DeleteFunc(reply.Addresses, func(a string) bool { return slices.Contains(queue, a) })...)
+			queue = append(queue, slices.DeleteFunc(reply.Addresses, func(a string) bool {
+				return slices.Contains(queue, a)
+			})...)
 		}
 	}
 	return answered
@@ -189,11 +198,14 @@ func (s *addressSearch) moved(answered map[string]wire.Node) map[string]newAddre
 	for _, address := range slices.Sorted(maps.Keys(answered)) {
 		n := answered[address]
 		listed, isListed := s.dir.Routing().Node(n.Name)
-		if isListed && (listed.Disk != n.Disk || answered[listed.PeerAddress].Disk == n.Disk) || !isListed && !s.isVoter(n.Name) {
+		if (isListed && (listed.Disk != n.Disk || answered[listed.PeerAddress].Disk == n.Disk)) ||
+			(!isListed && !s.isVoter(n.Name)) {
 			continue
 		}
 		if _, has := found[n.Name]; !has || address == n.PeerAddress {
-			found[n.Name] = newAddress{listed.PeerAddress, wire.Member{ID: n.Name, PeerAddress: address, APIAddress: n.APIAddress}}
+			found[n.Name] = newAddress{
+				listed.PeerAddress, wire.Member{ID: n.Name, PeerAddress: address, APIAddress: n.APIAddress},
+			}
 		}
 	}
 	return found

@@ -74,7 +74,8 @@ func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
 func (b *batch) admitToAutoBatch(req *kv.Request, shard wire.Shard) error {
 	switch {
 	case req.IdempotencyNumber > 0:
-		return wire.Invalid("an auto-batch has no order, so it takes no idempotency_number: leave out %s", wire.AutoBatchQuery)
+		return wire.Invalid("an auto-batch has no order, so it takes no idempotency_number: leave out %s",
+			wire.AutoBatchQuery)
 	case len(b.groups) == 0:
 	case shard != b.groups[0].shard:
 		return kv.SendAlone("the key belongs to a different shard than the first key of the auto-batch")
@@ -152,7 +153,7 @@ func (g *shardBatch) attempt(ctx context.Context, to kv.Target) error {
 	if err != nil {
 		return err
 	}
-	if g.options.Auto || g.kept == nil && !results.Incomplete() {
+	if g.options.Auto || (g.kept == nil && !results.Incomplete()) {
 		g.results = results
 		return nil
 	}
@@ -225,9 +226,10 @@ func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
 		if err != nil {
 			outcome = wire.AsError(kv.FinalError(err)).Outcome()
 		}
-		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i && !(req.IdempotencyKey != "" && mayComeLater) {
+		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i &&
+			!(req.IdempotencyKey != "" && mayComeLater) {
 			positions = append(positions, i)
-		} else if outcome == wire.Unknown || outcome == wire.NotApplied && req.IdempotencyNumber > 0 {
+		} else if outcome == wire.Unknown || (outcome == wire.NotApplied && req.IdempotencyNumber > 0) {
 			mayComeLater = true
 		}
 	}
@@ -250,13 +252,15 @@ func (g *shardBatch) next() (kv.Reply, error) {
 func (g *shardBatch) finalError(req *kv.Request, err error) error {
 	failed := wire.AsError(kv.FinalError(err))
 	switch {
-	case req.Operation.Reads() && failed.Outcome() == wire.Unknown: // a read has no effect, so its outcome is never unknown
+	case req.Operation.Reads() && failed.Outcome() == wire.Unknown:
+		// a read has no effect, so its outcome is never unknown
 		return wire.Errorf(wire.CodeUnreachable, "the value was not received (%s): try again", failed.Detail)
 	case g.options.Auto && g.err == nil && (kv.IsForAnotherReplica(failed) || afterWrite(failed) == writeRetriable):
 		// If the router retried this operation, the other results would have to wait for it.
 		return kv.SendAlone("the leader, or the shard of the key, is changing")
 	case kv.IsForAnotherReplica(failed): // repeatable did not allow the router to send it again
-		return wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, changed in the middle of the batch: send this operation again", g.shard)
+		return wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, "+
+			"changed in the middle of the batch: send this operation again", g.shard)
 	}
 	return failed
 }

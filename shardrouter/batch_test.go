@@ -23,12 +23,18 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 		operations []operation
 		want       []int
 	}{
-		"refused at the end":                           {[]operation{{"a", applied, ""}, {"a", refused, ""}, {"b", refused, ""}}, []int{1, 2}},
-		"a later operation on the key was applied":     {[]operation{{"a", refused, ""}, {"b", refused, ""}, {"a", applied, ""}}, []int{1}},
-		"a later operation on the key is unknown":      {[]operation{{"a", refused, ""}, {"a", unknown, ""}}, nil},
-		"the key's slot moved":                         {[]operation{{"a", applied, ""}, {"a", moved, ""}, {"a", moved, ""}}, []int{1, 2}},
-		"an earlier operation is unknown":              {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
-		"an earlier one is unknown, this is sequenced": {[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2}},
+		"refused at the end": {[]operation{{"a", applied, ""}, {"a", refused, ""}, {"b", refused, ""}}, []int{1, 2}},
+		"a later operation on the key was applied": {
+			[]operation{{"a", refused, ""}, {"b", refused, ""}, {"a", applied, ""}}, []int{1},
+		},
+		"a later operation on the key is unknown": {[]operation{{"a", refused, ""}, {"a", unknown, ""}}, nil},
+		"the key's slot moved": {
+			[]operation{{"a", applied, ""}, {"a", moved, ""}, {"a", moved, ""}}, []int{1, 2},
+		},
+		"an earlier operation is unknown": {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
+		"an earlier one is unknown, this is sequenced": {
+			[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2},
+		},
 	} {
 		var items []*kv.Request
 		var results []kv.Result
@@ -48,8 +54,14 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 
 // If the later write were sent to the new owner, the earlier one would look like a duplicate there.
 func TestSequencedWriteDoesNotOvertakeARefusedOne(t *testing.T) {
-	requests := []*kv.Request{{Key: []byte("1a"), IdempotencyKey: "k", IdempotencyNumber: 1}, {Key: []byte("2a"), IdempotencyKey: "k", IdempotencyNumber: 2}}
-	results := []kv.Result{{Reply: kv.Reply{Outcome: wire.NotApplied, Code: wire.CodeLocked}}, {Err: &wire.Error{Code: wire.CodeSlotMoved}}}
+	requests := []*kv.Request{
+		{Key: []byte("1a"), IdempotencyKey: "k", IdempotencyNumber: 1},
+		{Key: []byte("2a"), IdempotencyKey: "k", IdempotencyNumber: 2},
+	}
+	results := []kv.Result{
+		{Reply: kv.Reply{Outcome: wire.NotApplied, Code: wire.CodeLocked}},
+		{Err: &wire.Error{Code: wire.CodeSlotMoved}},
+	}
 	if got := repeatable(requests, results); len(got) > 0 {
 		t.Errorf("%v are repeated", got)
 	}
@@ -64,7 +76,9 @@ type scriptedBatches struct {
 	got        []string // the keys of each batch
 }
 
-func (s *scriptedBatches) ExecuteBatch(_ context.Context, requests []*kv.Request, _ kv.BatchOptions) (kv.ShardResults, error) {
+func (s *scriptedBatches) ExecuteBatch(
+	_ context.Context, requests []*kv.Request, _ kv.BatchOptions,
+) (kv.ShardResults, error) {
 	keys := ""
 	for _, req := range requests {
 		keys += string(req.Key)
@@ -94,15 +108,39 @@ func TestBatchRepeatsOnlyWhatWasRefused(t *testing.T) {
 		auto       bool
 		sent, want string
 	}{
-		"cut":             {scriptedBatches{errs: []error{nil, refused, lost, lost}}, false, "abcd", cut},
-		"cut, incomplete": {scriptedBatches{errs: []error{nil, refused, lost, lost}, incomplete: true}, false, "abcd", cut},
-		"no reply":        {scriptedBatches{refusal: lost}, false, "abcd", strings.Repeat("outcome-unknown ", 3) + "shard-unreachable"},
-		"next leader":     {scriptedBatches{errs: []error{nil, refused, refused, nil, wire.Invalid(""), nil}, incomplete: true}, false, "abcd bc", "ok invalid-request ok ok"},
-		"moved":           {scriptedBatches{errs: []error{moved, nil, nil, moved, nil, wire.Invalid("")}, incomplete: true}, false, "abcd ad", "ok ok ok invalid-request"},
-		"auto-batch":      {scriptedBatches{errs: []error{moved, refused, lost, lost}, incomplete: true}, true, "abcd", "send-alone send-alone outcome-unknown shard-unreachable"},
+		"cut": {scriptedBatches{errs: []error{nil, refused, lost, lost}}, false, "abcd", cut},
+		"cut, incomplete": {
+			scriptedBatches{errs: []error{nil, refused, lost, lost}, incomplete: true}, false, "abcd", cut,
+		},
+		"no reply": {
+			scriptedBatches{refusal: lost}, false, "abcd", strings.Repeat("outcome-unknown ", 3) + "shard-unreachable",
+		},
+		"next leader": {
+			scriptedBatches{errs: []error{nil, refused, refused, nil, wire.Invalid(""), nil}, incomplete: true},
+			false,
+			"abcd bc",
+			"ok invalid-request ok ok",
+		},
+		"moved": {
+			scriptedBatches{errs: []error{moved, nil, nil, moved, nil, wire.Invalid("")}, incomplete: true},
+			false,
+			"abcd ad",
+			"ok ok ok invalid-request",
+		},
+		"auto-batch": {
+			scriptedBatches{errs: []error{moved, refused, lost, lost}, incomplete: true},
+			true,
+			"abcd",
+			"send-alone send-alone outcome-unknown shard-unreachable",
+		},
 	} {
 		withStubs(t, func(t *testing.T, c *stubCluster) {
-			c.dir.Install(wire.Table{Version: 1, SlotFunction: store.LastByte.String(), Slots: make([]wire.Shard, store.SlotCount), Shards: map[wire.Shard][]wire.Member{0: membersAt("n1")}})
+			c.dir.Install(wire.Table{
+				Version:      1,
+				SlotFunction: store.LastByte.String(),
+				Slots:        make([]wire.Shard, store.SlotCount),
+				Shards:       map[wire.Shard][]wire.Member{0: membersAt("n1")},
+			})
 			c.elect(c.n1)
 			c.leaders.Learn(1, "n1")
 			c.n1.data = &test.replica

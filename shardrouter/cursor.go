@@ -57,7 +57,9 @@ func decodeCursor(version, given string) (payload []byte, scope cursorScope, ok 
 	if err != nil || !current || end < 0 || binary.BigEndian.Uint32(text[end+8:]) != crc32.ChecksumIEEE(text[:end+8]) {
 		return nil, scope, false
 	}
-	return text[:end], cursorScope{wire.ClusterFingerprint(text[end : end+4]), binary.BigEndian.Uint32(text[end+4:])}, true
+	return text[:end], cursorScope{
+		wire.ClusterFingerprint(text[end : end+4]), binary.BigEndian.Uint32(text[end+4:]),
+	}, true
 }
 
 // formatCursor makes the cursor with which a listing continues after key. The key is its payload.
@@ -72,11 +74,13 @@ func (s cursorScope) parseCursor(given string) ([]byte, error) {
 	case given == "":
 		return nil, nil
 	case !ok || len(key) == 0:
-		return nil, wire.Invalid("cursor was cut or changed: send the cursor from the last line of the previous page unchanged, or leave it out to start over")
+		return nil, wire.Invalid("cursor was cut or changed: send the cursor from the last line of the previous page " +
+			"unchanged, or leave it out to start over")
 	case !s.cluster.Matches(of.cluster):
 		return nil, wire.Invalid("cursor belongs to another cluster: leave it out to start over")
 	case s.keys != of.keys:
-		return nil, wire.Invalid("cursor belongs to a listing with another prefix, start, end, reverse or delimiter: send the same parameters again, or leave the cursor out to start over")
+		return nil, wire.Invalid("cursor belongs to a listing with another prefix, start, end, reverse or delimiter: " +
+			"send the same parameters again, or leave the cursor out to start over")
 	}
 	return key, nil
 }
@@ -112,11 +116,14 @@ func (s cursorScope) parseEventID(given string) (p store.Position, err error) {
 	text, of, ok := decodeCursor(eventIDVersion, given)
 	switch {
 	case !ok || len(text) == 0:
-		return nil, wire.Invalid("Last-Event-ID was cut or changed, or comes from another version: send the id of the last event unchanged, or leave the header out to start over")
+		return nil, wire.Invalid("Last-Event-ID was cut or changed, or comes from another version: " +
+			"send the id of the last event unchanged, or leave the header out to start over")
 	case !s.cluster.Matches(of.cluster):
-		return nil, wire.Errorf(wire.CodeWatchGap, "Last-Event-ID belongs to another cluster: leave the header out to start over")
+		return nil, wire.Errorf(wire.CodeWatchGap,
+			"Last-Event-ID belongs to another cluster: leave the header out to start over")
 	case s.keys != of.keys:
-		return nil, wire.Invalid("Last-Event-ID belongs to a watch of other keys: watch the same key or prefix, or leave the header out to start over")
+		return nil, wire.Invalid("Last-Event-ID belongs to a watch of other keys: watch the same key or prefix, " +
+			"or leave the header out to start over")
 	}
 	for next := (store.ShardRevision{}); len(text) > 0; next.Shard++ {
 		head, n := binary.Uvarint(text)

@@ -34,13 +34,18 @@ func TestEventIDOfTwelveShardsIsShort(t *testing.T) {
 		revision func(shard store.Revision) store.Revision
 		most     int
 	}{
-		"new cluster":     {func(shard store.Revision) store.Revision { return shard % 3 }, 50},
-		"after a restore": {func(shard store.Revision) store.Revision { return wire.MaxBaseRevision + shard*shard%7*1e6 }, 90},
-		"worst case":      {func(shard store.Revision) store.Revision { return shard % 2 * (1<<53 - 1) }, 150},
+		"new cluster": {func(shard store.Revision) store.Revision { return shard % 3 }, 50},
+		"after a restore": {
+			func(shard store.Revision) store.Revision { return wire.MaxBaseRevision + shard*shard%7*1e6 }, 90,
+		},
+		"worst case": {func(shard store.Revision) store.Revision { return shard % 2 * (1<<53 - 1) }, 150},
 	} {
 		var position store.Position
 		for shard := range wire.Shard(12) {
-			position = append(position, store.ShardRevision{Shard: shard, Revision: test.revision(store.Revision(shard + 1))})
+			position = append(position, store.ShardRevision{
+				Shard:    shard,
+				Revision: test.revision(store.Revision(shard + 1)),
+			})
 		}
 		scope := cursorScope{wire.FingerprintOf("c"), 7}
 		id := scope.formatEventID(position)

@@ -19,7 +19,12 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
-	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllBuckets(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
+	d := prefixDeletion{
+		shards: r.shards,
+		prefix: string(prefix),
+		left:   store.AllBuckets(),
+		until:  time.Now().Add(r.cfg.RequestTimeout / 2),
+	}
 	err = r.shards.FollowMoves(ctx, func() error { return d.run(ctx, r.dir.Routing()) })
 	if slotMoved(err) != nil { // CodeSlotMoved is internal and must not reach clients
 		err = errDeletionTimeout()
@@ -58,7 +63,8 @@ func (d *prefixDeletion) inShard(ctx context.Context, shard wire.Shard, buckets 
 	for !time.Now().After(d.until) {
 		piece := &store.PrefixDeletion{Prefix: d.prefix, Above: last.Result.LastKey, Buckets: buckets}
 		err := d.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
-			last, err = to.Replica.Propose(ctx, store.Command{Kind: store.CommandDeletePrefix, Deletion: piece}, kv.WaitForLocks)
+			last, err = to.Replica.Propose(ctx, store.Command{Kind: store.CommandDeletePrefix, Deletion: piece},
+				kv.WaitForLocks)
 			return err
 		})
 		if err != nil {
@@ -73,5 +79,6 @@ func (d *prefixDeletion) inShard(ctx context.Context, shard wire.Shard, buckets 
 }
 
 func errDeletionTimeout() error {
-	return wire.Errorf(wire.CodeOverloaded, "not all keys could be deleted within the request timeout: send the request again to delete the rest")
+	return wire.Errorf(wire.CodeOverloaded,
+		"not all keys could be deleted within the request timeout: send the request again to delete the rest")
 }

@@ -29,7 +29,11 @@ func (s *splittingReplica) Propose(_ context.Context, c store.Command, _ kv.Lock
 func TestPrefixDeletionFollowsASplit(t *testing.T) {
 	withStubs(t, func(t *testing.T, c *stubCluster) {
 		install := func(shards uint32) {
-			table := wire.Table{Version: uint64(shards), SlotFunction: store.LastByte.String(), Shards: map[wire.Shard][]wire.Member{}}
+			table := wire.Table{
+				Version:      uint64(shards),
+				SlotFunction: store.LastByte.String(),
+				Shards:       map[wire.Shard][]wire.Member{},
+			}
 			for slot := range wire.Shard(store.SlotCount) {
 				table.Slots = append(table.Slots, slot%wire.Shard(shards))
 				table.Shards[slot%wire.Shard(shards)] = membersAt("n1")

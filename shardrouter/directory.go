@@ -53,7 +53,9 @@ func newDirectory(cfg Config) *Directory {
 
 // SetCluster records the cluster's random ID and the parameters with which the cluster was created.
 // The shard count, slot function and members are used for routing until the slot table is known.
-func (d *Directory) SetCluster(id string, shardCount uint32, function store.SlotFunction, members map[wire.Shard][]wire.Member) {
+func (d *Directory) SetCluster(
+	id string, shardCount uint32, function store.SlotFunction, members map[wire.Shard][]wire.Member,
+) {
 	d.peers.AdoptCluster(id)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -133,7 +135,8 @@ func (d *Directory) LearnMembers(status wire.NodeStatus) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.Routing()
-	if status.Cluster != old.Table.Cluster || len(status.Members) == 0 || slices.Equal(status.Members, d.mu.reported[status.Shard]) {
+	if status.Cluster != old.Table.Cluster || len(status.Members) == 0 ||
+		slices.Equal(status.Members, d.mu.reported[status.Shard]) {
 		return
 	}
 	d.mu.reported[status.Shard] = status.Members

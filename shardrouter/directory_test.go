@@ -10,7 +10,12 @@ import (
 )
 
 func tableWith(members []wire.Member) wire.Table {
-	return wire.Table{Version: 1, SlotFunction: "last-byte", Slots: make([]wire.Shard, store.SlotCount), Shards: map[wire.Shard][]wire.Member{0: members}}
+	return wire.Table{
+		Version:      1,
+		SlotFunction: "last-byte",
+		Slots:        make([]wire.Shard, store.SlotCount),
+		Shards:       map[wire.Shard][]wire.Member{0: members},
+	}
 }
 
 // The only seed is a node of shard 1. It passes on the table, and is asked with pauses for as long

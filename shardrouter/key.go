@@ -30,7 +30,9 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 
 // executeIn executes the request at a suitable replica of the shard, with retries. localFailed says
 // that the local replica has just failed to answer it.
-func (r *Router) executeIn(ctx context.Context, shard wire.Shard, req *kv.Request, localFailed bool) (reply kv.Reply, err error) {
+func (r *Router) executeIn(
+	ctx context.Context, shard wire.Shard, req *kv.Request, localFailed bool,
+) (reply kv.Reply, err error) {
 	try := func(ctx context.Context, to kv.Target) (err error) {
 		if reply, err = to.Replica.Execute(ctx, req); !to.IsLocal() {
 			r.metrics.countForward(err)

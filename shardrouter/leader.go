@@ -179,7 +179,10 @@ func untilNews(ctx context.Context, news <-chan struct{}) (until context.Context
 		case <-until.Done():
 		}
 	}()
-	return until, func() { cancel(); <-joined }
+	return until, func() {
+		cancel()
+		<-joined
+	}
 }
 
 const (

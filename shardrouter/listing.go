@@ -26,8 +26,12 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
 	scan := kv.ShardScan{
-		Selection: query.Selection, KeysOnly: query.KeysOnly, CountOnly: query.CountOnly, Consistency: query.Consistency, MaxStale: query.MaxStale,
-		Limit: min(query.Limit, math.MaxInt-1) + 1, // one more row shows whether a next page exists
+		Selection:   query.Selection,
+		KeysOnly:    query.KeysOnly,
+		CountOnly:   query.CountOnly,
+		Consistency: query.Consistency,
+		MaxStale:    query.MaxStale,
+		Limit:       min(query.Limit, math.MaxInt-1) + 1, // one more row shows whether a next page exists
 	}
 	scan.After = after
 	if query.Snapshot {
@@ -65,7 +69,7 @@ type listing struct {
 
 func (l *listing) Next() (wire.Entry, bool, error) {
 	row, more, err := l.rows.next()
-	if err != nil || more && l.left == 0 {
+	if err != nil || (more && l.left == 0) {
 		return wire.Entry{}, false, err
 	}
 	l.last = row.Key

@@ -16,7 +16,8 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer, dir *Directory) *metrics {
 	m := &metrics{
 		forwarded: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "kvorum_forwards_total", Help: "Requests for keys sent to other nodes: answered, refused (not applied), unsent, lost (no reply).",
+			Name: "kvorum_forwards_total",
+			Help: "Requests for keys sent to other nodes: answered, refused (not applied), unsent, lost (no reply).",
 		}, []string{"result"}),
 		waits: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "kvorum_router_waits_total", Help: "Requests that had to wait for their shard to have a leader.",
@@ -26,8 +27,10 @@ func newMetrics(registerer prometheus.Registerer, dir *Directory) *metrics {
 	gauge := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	gauge("kvorum_table_epoch", "Epoch of the slot table that this node uses, or 0 if it has none yet.", func() float64 { return float64(dir.Routing().Table.Epoch) })
-	gauge("kvorum_table_version", "Version of the slot table that this node uses, or 0 if it has none yet.", func() float64 { return float64(dir.Routing().Table.Version) })
+	gauge("kvorum_table_epoch", "Epoch of the slot table that this node uses, or 0 if it has none yet.",
+		func() float64 { return float64(dir.Routing().Table.Epoch) })
+	gauge("kvorum_table_version", "Version of the slot table that this node uses, or 0 if it has none yet.",
+		func() float64 { return float64(dir.Routing().Table.Version) })
 	return m
 }
 

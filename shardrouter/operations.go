@@ -26,9 +26,11 @@ func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.Op
 	hasOneOwner := q.Slot != nil && r.dir.Routing().Table.DivisionOf(uint8(*q.Slot)) == nil
 	switch slots := slotsOf(found); {
 	case len(slots) > 1:
-		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used in slots %s: ask for one of them with ?slot=", strings.Join(slots, ", "))
+		return nil, wire.Errorf(wire.CodeConflict,
+			"this Idempotency-Key was used in slots %s: ask for one of them with ?slot=", strings.Join(slots, ", "))
 	case len(found) > 1:
-		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used for keys of several shards in slot %s: repeat the request to learn its result", slots[0])
+		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used for keys of several shards in slot "+
+			"%s: repeat the request to learn its result", slots[0])
 	case len(found) == 0, err != nil && !hasOneOwner:
 		return nil, err // a shard that did not answer may also know the idempotency key
 	}
@@ -42,7 +44,8 @@ func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.Op
 func withoutCopies(byShard []kv.OperationRecord) (kept []kv.OperationRecord) {
 	for _, o := range byShard {
 		at := slices.IndexFunc(kept, func(first kv.OperationRecord) bool {
-			return first.Slot == o.Slot && (first.Number > 0 && o.Number > 0 || first.Result == o.Result && first.Time == o.Time)
+			return first.Slot == o.Slot &&
+				((first.Number > 0 && o.Number > 0) || (first.Result == o.Result && first.Time == o.Time))
 		})
 		if at < 0 {
 			kept = append(kept, o)

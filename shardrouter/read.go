@@ -60,7 +60,9 @@ func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions
 // whether the request got through to any replica. last is nil after success, and the refusal if
 // that is final. If all replicas fail, last is the error of the last replica that was reached or,
 // if none was, the first connection error.
-func (s *Shards) tryInOrder(ctx context.Context, shard wire.Shard, order []kv.Target, try kv.Attempt) (reached bool, last error) {
+func (s *Shards) tryInOrder(
+	ctx context.Context, shard wire.Shard, order []kv.Target, try kv.Attempt,
+) (reached bool, last error) {
 	for _, to := range order {
 		began := time.Now()
 		err := s.hangs.attempt(ctx, to, try)
@@ -114,7 +116,7 @@ func (s *Shards) readOrder(shard wire.Shard, spread bool) []kv.Target {
 	table := &s.dir.Routing().Table
 	var ranks [rankCount][]kv.Target
 	for _, t := range s.dir.readTargets(shard) {
-		isSlow := t.IsLocal() && !t.Local.HasCaughtUp() || s.unresponsive.has(t.Node)
+		isSlow := (t.IsLocal() && !t.Local.HasCaughtUp()) || s.unresponsive.has(t.Node)
 		rank := rankOther
 		switch {
 		case t.IsLocal() && (spread || !isSlow):

@@ -69,11 +69,13 @@ func (s *Shards) gaveUpError(shard wire.Shard, last error) error {
 	}
 	var noReply *kv.TransportError
 	if errors.As(last, &noReply) {
-		return wire.Errorf(wire.CodeUnreachable, "no replica of shard %d answered (last: %v): try again", shard, noReply)
+		return wire.Errorf(wire.CodeUnreachable, "no replica of shard %d answered (last: %v): try again",
+			shard, noReply)
 	}
 	refusal := wire.AsError(last)
 	if refusal.Code == wire.CodeMisdirected {
-		return wire.Errorf(wire.CodeNoLeader, "shard %d has no leader at the moment (last: %s): try again", shard, refusal.Detail)
+		return wire.Errorf(wire.CodeNoLeader, "shard %d has no leader at the moment (last: %s): try again",
+			shard, refusal.Detail)
 	}
 	return refusal
 }
@@ -84,7 +86,9 @@ func (s *Shards) gaveUpError(shard wire.Shard, last error) error {
 func (s *Shards) noLeader(w *writeRetry) error {
 	var noReply *kv.TransportError
 	if errors.As(w.last, &noReply) && w.reached {
-		return wire.Errorf(wire.CodeNoLeader, "shard %d has had no leader in the %v that this request waited (the last one known: %v): try again", w.shard, w.wait.Waited().Round(100*time.Millisecond), noReply)
+		return wire.Errorf(wire.CodeNoLeader,
+			"shard %d has had no leader in the %v that this request waited (the last one known: %v): try again",
+			w.shard, w.wait.Waited().Round(100*time.Millisecond), noReply)
 	}
 	return s.gaveUpError(w.shard, w.last)
 }
@@ -98,7 +102,8 @@ func (s *Shards) whyNoLeader(shard wire.Shard) string {
 	}
 	if local, ok := s.dir.Local(shard); ok {
 		if reasons := local.Local.NotReady(); len(reasons) > 0 {
-			return fmt.Sprintf("no leader of shard %d is known; node %s is not ready: %s", shard, s.dir.name, strings.Join(reasons, "; "))
+			return fmt.Sprintf("no leader of shard %d is known; node %s is not ready: %s",
+				shard, s.dir.name, strings.Join(reasons, "; "))
 		}
 	}
 	if len(s.dir.Routing().Members[shard]) == 0 {

@@ -91,14 +91,17 @@ func isOneMoment(shards []kv.Rechecked) bool {
 			locking[id] = true
 		}
 	}
-	mayHaveCommitted := func(shard kv.Rechecked) bool { // L2: a locked key's old value is right only if its transaction has not committed
-		return shard.Written || slices.ContainsFunc(shard.Committed, func(id store.TransactionID) bool { return locking[id] })
+	// L2: a locked key's old value is right only if its transaction has not committed
+	mayHaveCommitted := func(shard kv.Rechecked) bool {
+		return shard.Written ||
+			slices.ContainsFunc(shard.Committed, func(id store.TransactionID) bool { return locking[id] })
 	}
 	return len(locking) == 0 || !slices.ContainsFunc(shards, mayHaveCommitted)
 }
 
 func errSnapshotDisturbed() error {
-	return wire.Errorf(wire.CodeSnapshotDisturbed, "the keys changed at each attempt to read all shards at one moment: try again, list a narrower range, or take fewer snapshots")
+	return wire.Errorf(wire.CodeSnapshotDisturbed, "the keys changed at each attempt to read all shards at one "+
+		"moment: try again, list a narrower range, or take fewer snapshots")
 }
 
 func errSnapshotNeedsHold() error {

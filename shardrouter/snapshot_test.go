@@ -75,7 +75,11 @@ func TestSnapshotOfKeysThatKeepChanging(t *testing.T) {
 	}{
 		"the caller may hold writes":     {holds: 1},
 		"the caller may not hold writes": {noHold: true, advice: "a token that may read all keys"},
-		"a key is due in each hold":      {inHold: kv.Rechecked{Due: true}, holds: collect.MaxAttempts, advice: "try again"},
+		"a key is due in each hold": {
+			inHold: kv.Rechecked{Due: true},
+			holds:  collect.MaxAttempts,
+			advice: "try again",
+		},
 	} {
 		withStubs(t, func(t *testing.T, c *stubCluster) {
 			shard, leader := &changingShard{inHold: test.inHold}, new(countedHolds)
@@ -91,7 +95,8 @@ func TestSnapshotOfKeysThatKeepChanging(t *testing.T) {
 				t.Errorf("%s: %v, want %q", name, err, test.advice)
 			}
 			if leader.holds != test.holds || shard.rechecksInHold != test.holds {
-				t.Errorf("%s: %d holds with %d second reads, want %d", name, leader.holds, shard.rechecksInHold, test.holds)
+				t.Errorf("%s: %d holds with %d second reads, want %d",
+					name, leader.holds, shard.rechecksInHold, test.holds)
 			}
 		})
 	}

@@ -49,7 +49,10 @@ func withStubs(t *testing.T, test func(*testing.T, *stubCluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &stubCluster{t: t, replicas: map[string]*stubReplica{}, leaderNews: make(chan struct{})}
 		for _, name := range []string{"n0", "n1", "n2"} {
-			c.replicas[name] = &stubReplica{cluster: c, status: wire.NodeStatus{Node: name, Term: 1, Members: membersAt("n0", "n1", "n2")}}
+			c.replicas[name] = &stubReplica{
+				cluster: c,
+				status:  wire.NodeStatus{Node: name, Term: 1, Members: membersAt("n0", "n1", "n2")},
+			}
 		}
 		c.n0, c.n1, c.n2 = c.replicas["n0"], c.replicas["n1"], c.replicas["n2"]
 		c.Router = New(Config{Node: "n0", Peers: stubPeers{c}, Local: stubPeers{c}, Seeds: []string{"n1"}})
@@ -79,7 +82,9 @@ func (c *stubCluster) elect(leader *stubReplica) {
 
 // want makes a request for shard 0, and checks which nodes were tried and the code of the error.
 // tried is a regular expression. It returns how long the request took.
-func (c *stubCluster) want(request func(context.Context, wire.Shard, kv.Attempt) error, tried string, code wire.Code) time.Duration {
+func (c *stubCluster) want(
+	request func(context.Context, wire.Shard, kv.Attempt) error, tried string, code wire.Code,
+) time.Duration {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
 	defer cancel()
@@ -96,7 +101,7 @@ func (c *stubCluster) want(request func(context.Context, wire.Shard, kv.Attempt)
 	if got := strings.Join(nodes, " "); !regexp.MustCompile("^" + tried + "$").MatchString(got) {
 		c.t.Errorf("tried %q, want %q", got, tried)
 	}
-	if err == nil && code != "" || err != nil && wire.AsError(err).Code != code {
+	if (err == nil && code != "") || (err != nil && wire.AsError(err).Code != code) {
 		c.t.Errorf("error %v, want the code %q", err, code)
 	}
 	return time.Since(start)

@@ -40,7 +40,8 @@ func (f *tableFollower) run(ctx context.Context) {
 			f.leaders.querySeeds(ctx)
 			await.Sleep(ctx, tableRetryPause)
 		} else if f.version() == before {
-			await.Sleep(ctx, tableSamePause) // avoid a busy loop: seeds answer immediately even if the table is unchanged
+			// avoid a busy loop: seeds answer immediately even if the table is unchanged
+			await.Sleep(ctx, tableSamePause)
 		}
 	}
 }
@@ -63,7 +64,9 @@ func (f *tableFollower) replicas() []kv.Target {
 // shard 0 and the seeds may all have moved while this node was down.
 func (f *tableFollower) nodes(pass int) []string {
 	addresses := slices.Clone(f.seeds)
-	others := slices.DeleteFunc(slices.Clone(f.dir.Routing().Table.Nodes), func(n wire.Node) bool { return n.Name == f.dir.name })
+	others := slices.DeleteFunc(slices.Clone(f.dir.Routing().Table.Nodes), func(n wire.Node) bool {
+		return n.Name == f.dir.name
+	})
 	if len(others) > 0 {
 		addresses = append(addresses, f.dir.locate(kv.MemberOf(others[pass%len(others)])).PeerAddress)
 	}
@@ -131,5 +134,8 @@ func (f *tableFollower) untilRefresh(ctx context.Context, timeout time.Duration)
 		case <-ctx.Done():
 		}
 	})
-	return ctx, func() { cancel(); watching.Wait() }
+	return ctx, func() {
+		cancel()
+		watching.Wait()
+	}
 }

@@ -50,7 +50,9 @@ func (s *TokenStore) Remove(ctx context.Context, token wire.Token) error {
 func (s *TokenStore) change(ctx context.Context, id string, change kv.TokenChange) error {
 	writing, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	err := s.shards.Write(writing, 0, func(ctx context.Context, to kv.Target) error { return to.Admin.ChangeToken(ctx, change) })
+	err := s.shards.Write(writing, 0, func(ctx context.Context, to kv.Target) error {
+		return to.Admin.ChangeToken(ctx, change)
+	})
 	hasChange := func(r *kv.Routing) bool {
 		return slices.ContainsFunc(r.Table.Tokens, func(t wire.Token) bool { return t.ID == id }) != change.Revoke
 	}

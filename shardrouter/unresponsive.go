@@ -50,7 +50,8 @@ func (u *unresponsiveNodes) note(node string, err error) {
 // would wait as well. Without this rule, a client whose timeout is shorter than ReadAttempt would
 // never reach another replica.
 func (u *unresponsiveNodes) noteRead(node string, err error, began time.Time) {
-	if err != nil && (wire.AsError(err).Code == wire.CodeReadTimeout || errors.Is(err, context.Canceled) && time.Since(began) >= slowRead) {
+	if err != nil && (wire.AsError(err).Code == wire.CodeReadTimeout ||
+		(errors.Is(err, context.Canceled) && time.Since(began) >= slowRead)) {
 		u.add(node)
 		return
 	}

@@ -77,7 +77,11 @@ func (k *keyWatch) begin(query kv.WatchQuery) (err error) {
 func (k *keyWatch) openRows() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
-	scan := kv.ShardScan{Selection: store.Selection{Prefix: k.keys.Start}, Limit: math.MaxInt, Consistency: wire.Linearizable}
+	scan := kv.ShardScan{
+		Selection:   store.Selection{Prefix: k.keys.Start},
+		Limit:       math.MaxInt,
+		Consistency: wire.Linearizable,
+	}
 	if !k.keys.IsPrefix {
 		scan.Limit = 1 // if the key exists, it is the first of all keys that have it as a prefix
 	}
@@ -196,7 +200,7 @@ func (k *keyWatch) end(reason error, send func(kv.Event) error) error {
 func (k *keyWatch) sendPosition(at store.ShardRevision, send func(kv.Event) error) error {
 	k.seen.Advance(at)
 	delete(k.catchingUp, at.Shard)
-	if len(k.catchingUp) > 0 || k.ready && time.Since(k.wrote) < kv.HeartbeatInterval {
+	if len(k.catchingUp) > 0 || (k.ready && time.Since(k.wrote) < kv.HeartbeatInterval) {
 		return nil
 	}
 	event := kv.Event{ID: k.eventID()}
@@ -210,7 +214,16 @@ func (k *keyWatch) sendPosition(at store.ShardRevision, send func(kv.Event) erro
 func (k *keyWatch) sendChange(c *kv.KeyChange, send func(kv.Event) error) error {
 	k.wrote = time.Now()
 	k.seen.Advance(c.At)
-	change := wire.KeyEvent{Entry: wire.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, TTL: c.TTL, ExpiresAt: wire.DeadlineAt(c.Deadline)}, HasValue: c.Kind == wire.EventPut}
+	change := wire.KeyEvent{
+		Entry: wire.Entry{
+			Key:       c.Key,
+			Value:     c.Value,
+			Revision:  c.Revision,
+			TTL:       c.TTL,
+			ExpiresAt: wire.DeadlineAt(c.Deadline),
+		},
+		HasValue: c.Kind == wire.EventPut,
+	}
 	if c.PreviousRevision > 0 {
 		change.Previous = &wire.Entry{Value: c.PreviousValue, Revision: c.PreviousRevision}
 	}
@@ -256,14 +269,16 @@ func (f *watchFeed) add(ctx context.Context, s *Shards, shard wire.Shard, query 
 			if full[to.Node] = true; len(full) < replicas {
 				return wire.Errorf(wire.CodeNotReady, "%v: %v", to, err)
 			}
-			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left for one more watch there: watch at a node that has a replica, or try again later", shard)
+			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left "+
+				"for one more watch there: watch at a node that has a replica, or try again later", shard)
 		}
 		if wire.AsError(err).Code == wire.CodeWatchGap {
 			if gap == nil {
 				tried = 1 // try all replicas again, because earlier failures may have been temporary
 			}
 			gap, timeout = err, min(timeout, gapTimeout)
-			err = wire.Errorf(wire.CodeNotReady, "%v", err) // make the error retryable, because another replica may have the changes
+			// make the error retryable, because another replica may have the changes
+			err = wire.Errorf(wire.CodeNotReady, "%v", err)
 		}
 		if gap != nil && tried >= replicas {
 			return gap

@@ -72,7 +72,9 @@ func afterWrite(err error) writeStep {
 
 // retryableCodes are the refusals after which another replica, or the same one a little later, may
 // accept the request. All of them prove that it was not applied.
-var retryableCodes = []wire.Code{wire.CodeMisdirected, wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled}
+var retryableCodes = []wire.Code{
+	wire.CodeMisdirected, wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled,
+}
 
 // suspectAfter is how long a write may take before the router stops assuming that its target leads.
 // The node may be cut off or stopped, and another leader may have been elected, so later writes

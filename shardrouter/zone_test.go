@@ -13,9 +13,16 @@ func TestReadsTakeTurnsInTheOwnZone(t *testing.T) {
 		reader := &stubReplica{cluster: c, status: wire.NodeStatus{Node: "r1"}}
 		c.replicas["r1"], c.shards.zone = reader, "near"
 		c.dir.Install(wire.Table{
-			Version: 1, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256),
-			Shards: map[wire.Shard][]wire.Member{0: membersAt("n0", "n1", "n2")}, ReadReplicas: map[wire.Shard][]wire.Member{0: membersAt("r1")},
-			Nodes: []wire.Node{{Name: "n1", Zone: "far"}, {Name: "n2", Zone: "near"}, {Name: "r1", Zone: "near", NonVoting: true}},
+			Version:      1,
+			SlotFunction: "last-byte",
+			Slots:        make([]wire.Shard, 256),
+			Shards:       map[wire.Shard][]wire.Member{0: membersAt("n0", "n1", "n2")},
+			ReadReplicas: map[wire.Shard][]wire.Member{0: membersAt("r1")},
+			Nodes: []wire.Node{
+				{Name: "n1", Zone: "far"},
+				{Name: "n2", Zone: "near"},
+				{Name: "r1", Zone: "near", NonVoting: true},
+			},
 		})
 		c.elect(c.n1)
 		c.want(c.shards.Write, "n1", "")
@@ -33,7 +40,11 @@ func TestNodesWithoutWritesReadAtDifferentReplicas(t *testing.T) {
 	for first, nodes := range map[string][]wire.Node{"n1": {{Name: "n0"}}, "n2": {{Name: "a"}, {Name: "n0"}}} {
 		withStubs(t, func(t *testing.T, c *stubCluster) {
 			c.dir.Install(wire.Table{
-				Version: 1, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{0: membersAt("n1", "n2")}, Nodes: nodes,
+				Version:      1,
+				SlotFunction: "last-byte",
+				Slots:        make([]wire.Shard, 256),
+				Shards:       map[wire.Shard][]wire.Member{0: membersAt("n1", "n2")},
+				Nodes:        nodes,
 			})
 			for range 2 {
 				c.want(c.shards.Read, first, "")

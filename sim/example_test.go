@@ -20,9 +20,22 @@ func Example() {
 		return
 	}
 	defer l.Close()
-	s := schedule.Schedule{Version: schedule.Version, Seed: 42, Shards: 1, Nodes: 3, Duration: schedule.Duration(20 * time.Second)}
+	s := schedule.Schedule{
+		Version:  schedule.Version,
+		Seed:     42,
+		Shards:   1,
+		Nodes:    3,
+		Duration: schedule.Duration(20 * time.Second),
+	}
 	s.Workload = schedule.Workload{Clients: 8, Keys: 12, Rate: 50}
-	s.Faults = []schedule.Fault{{ID: "kill", Nodes: []string{"leader:0"}, At: schedule.Duration(5 * time.Second), For: schedule.Duration(2 * time.Second)}}
+	s.Faults = []schedule.Fault{
+		{
+			ID:    "kill",
+			Nodes: []string{"leader:0"},
+			At:    schedule.Duration(5 * time.Second),
+			For:   schedule.Duration(2 * time.Second),
+		},
+	}
 	result := l.Run(ctx, &s, cluster.Options{})
 	fmt.Println(result.Verdict, result.Failures)
 }

@@ -60,10 +60,16 @@ func (p *featurePeriods) firstCommit(log oracles.CommittedLog) timeline.Time {
 
 func (p *featurePeriods) addEntries() {
 	byKind := map[store.CommandKind]overlap.Feature{
-		store.CommandDeletePrefix: overlap.PrefixDelete, store.CommandRestore: overlap.Restore, store.CommandPrepareRestore: overlap.Restore,
-		store.CommandCreateToken: overlap.Token, store.CommandRevokeToken: overlap.Token,
-		store.CommandPut: overlap.Write, store.CommandDelete: overlap.Write, store.CommandIncrement: overlap.Write,
-		store.CommandSetExpiry: overlap.Write, store.CommandTransact: overlap.Write,
+		store.CommandDeletePrefix:   overlap.PrefixDelete,
+		store.CommandRestore:        overlap.Restore,
+		store.CommandPrepareRestore: overlap.Restore,
+		store.CommandCreateToken:    overlap.Token,
+		store.CommandRevokeToken:    overlap.Token,
+		store.CommandPut:            overlap.Write,
+		store.CommandDelete:         overlap.Write,
+		store.CommandIncrement:      overlap.Write,
+		store.CommandSetExpiry:      overlap.Write,
+		store.CommandTransact:       overlap.Write,
 	}
 	for _, step := range p.log.Steps {
 		e := p.log.Entry(step.Index)
@@ -107,7 +113,8 @@ func (p *featurePeriods) addLocks() {
 func (p *featurePeriods) addSplits(logs oracles.CommittedLogs) {
 	for _, parent := range logs {
 		for _, child := range logs {
-			if part := parent.SplitSnapshots[child.Shard]; part != nil && (parent.Shard == p.log.Shard || child.Shard == p.log.Shard) {
+			part := parent.SplitSnapshots[child.Shard]
+			if part != nil && (parent.Shard == p.log.Shard || child.Shard == p.log.Shard) {
 				p.add(overlap.Split, parent.Entry(part.Index).Sent, p.firstCommit(child))
 			}
 		}
@@ -157,7 +164,11 @@ func (p *featurePeriods) addReads(history []lin.Operation) {
 // addCalls adds the periods of watches, listings and backups. A call counts for every shard, except
 // that a watch of one key counts only while the shard owns that key.
 func (p *featurePeriods) addCalls(calls []*tap.Call) {
-	byPath := map[string]overlap.Feature{"/v1/watch": overlap.Watch, "/v1/kv": overlap.Listing, "/v1/backup": overlap.Backup}
+	byPath := map[string]overlap.Feature{
+		"/v1/watch":  overlap.Watch,
+		"/v1/kv":     overlap.Listing,
+		"/v1/backup": overlap.Backup,
+	}
 	for _, c := range calls {
 		path, rawQuery, _ := strings.Cut(c.Target, "?")
 		f, isFeature := byPath[path]
@@ -202,7 +213,8 @@ func (p *featurePeriods) addFaults(periods []traceviewer.Period, messages []*tra
 		for node := range strings.SplitSeq(period.Node, ", ") {
 			peer := cmp.Or(period.Peer, node)
 			if first[node] > 0 && first[peer] > 0 {
-				p.add(f, timeline.Time(max(period.From, first[node], first[peer])), timeline.Time(min(period.To, last[node], last[peer])))
+				p.add(f, timeline.Time(max(period.From, first[node], first[peer])),
+					timeline.Time(min(period.To, last[node], last[peer])))
 			}
 		}
 	}
@@ -213,5 +225,9 @@ func featureOfFault(p traceviewer.Period) overlap.Feature {
 	if p.State == traceviewer.Fault {
 		return faults.FeatureOfClass(p.Text)
 	}
-	return map[traceviewer.State]overlap.Feature{traceviewer.Down: overlap.NodeDown, traceviewer.Paused: overlap.Pause, traceviewer.Cut: overlap.Partition}[p.State]
+	return map[traceviewer.State]overlap.Feature{
+		traceviewer.Down:   overlap.NodeDown,
+		traceviewer.Paused: overlap.Pause,
+		traceviewer.Cut:    overlap.Partition,
+	}[p.State]
 }

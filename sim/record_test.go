@@ -46,13 +46,22 @@ func TestRecord(t *testing.T) {
 	packed := gzip.NewWriter(file)
 	text := bufio.NewWriter(packed)
 	second := schedule.Duration(time.Second)
-	w := newSimulation(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 14 * second,
+	w := newSimulation(&schedule.Schedule{
+		Version:  schedule.Version,
+		Seed:     1,
+		Shards:   1,
+		Nodes:    3,
+		Duration: 14 * second,
 		Workload: schedule.Workload{Clients: 3, Keys: 8, Pause: 60 * second / 1000, ValueBytes: 64},
-		Flags:    []string{"--snapshot-threshold=20", "--snapshot-interval=500ms", "--trailing-logs=4", "--heartbeat-timeout=500ms", "--election-timeout=500ms", "--leader-lease-timeout=300ms"},
+		Flags: []string{
+			"--snapshot-threshold=20", "--snapshot-interval=500ms", "--trailing-logs=4", "--heartbeat-timeout=500ms",
+			"--election-timeout=500ms", "--leader-lease-timeout=300ms",
+		},
 		Faults: []schedule.Fault{
 			{ID: "isolate", At: 3 * second, For: 7 * second, Nodes: []string{"follower:0"}, Mode: "both"},
 			{ID: "kill", At: 11 * second, For: second / 10, Nodes: []string{"leader:0"}},
-		}}, cluster.Options{Programs: programs})
+		},
+	}, cluster.Options{Programs: programs})
 	r := &recorder{tap: w.Network.Tap, w: text, ports: map[uint64]bool{}}
 	w.Network.Tap = r
 	w.Supervisor.Observers = append(w.Supervisor.Observers, r)

@@ -37,10 +37,15 @@ func newSimulation(s *schedule.Schedule, o cluster.Options) *simulation {
 // startHistoryClients starts the clients whose operations are checked for linearizability.
 func (w *simulation) startHistoryClients(end timeline.Time) *cluster.Client {
 	c := w.Schedule.Workload
-	clients := w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-zone", w.Schedule.ClientZone(), "-seed", fmt.Sprint(w.Schedule.Seed),
-		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
-		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.Timeline.Now()).String(),
-		fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-backups=%v", c.Has(workload.FeatureBackups)), fmt.Sprintf("-restore=%v", c.Has(workload.FeatureRestore)))
+	clients := w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-clients",
+		fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-zone", w.Schedule.ClientZone(), "-seed",
+		fmt.Sprint(w.Schedule.Seed),
+		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes",
+		fmt.Sprint(c.ValueBytes),
+		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(),
+		"-for", end.Sub(w.Timeline.Now()).String(),
+		fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-backups=%v", c.Has(workload.FeatureBackups)),
+		fmt.Sprintf("-restore=%v", c.Has(workload.FeatureRestore)))
 	clients.VM.MemoryHash = w.Journal.MemoryHash
 	return clients
 }
@@ -56,8 +61,10 @@ func (w *simulation) startApplications(end timeline.Time) *cluster.Client {
 	if c.Has(workload.FeatureRestore) {
 		w.Advance(end, func() bool { return len(w.History.Ops) > 0 && w.History.Ops[0].Return != lin.NoReturn })
 	}
-	return w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-action", "applications "+strings.Join(c.Features, ","), "-seed", fmt.Sprint(w.Schedule.Seed),
-		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.Timeline.Now()).String(), "-catch-up", oracles.CatchUpTime.String())
+	return w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-action",
+		"applications "+strings.Join(c.Features, ","), "-seed", fmt.Sprint(w.Schedule.Seed),
+		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for",
+		end.Sub(w.Timeline.Now()).String(), "-catch-up", oracles.CatchUpTime.String())
 }
 
 // whyVacuous says why the run proves too little, or returns "". It does not consider the features:
@@ -67,7 +74,8 @@ func (w *simulation) whyVacuous() string {
 		return fmt.Sprintf("%d writes were acknowledged, fewer than %d", n, oracles.MinWrites)
 	}
 	if n := w.writesWithFaults; n < oracles.MinWritesWithFaults {
-		return fmt.Sprintf("%d writes were acknowledged before the faults ended, fewer than %d", n, oracles.MinWritesWithFaults)
+		return fmt.Sprintf("%d writes were acknowledged before the faults ended, fewer than %d",
+			n, oracles.MinWritesWithFaults)
 	}
 	return ""
 }
@@ -188,7 +196,16 @@ func (w *simulation) runFaults() {
 // checkAll runs the final checks and fills in the result.
 func (w *simulation) checkAll(ctx context.Context) *Result {
 	w.nemesis.EndAnnotations()
-	r := &Result{Seed: w.Schedule.Seed, Programs: w.Launcher.Programs.Hash, Outcomes: w.History.Outcomes(), Writes: w.History.Writes(), History: w.History.Ops, Virtual: w.Timeline.Elapsed().Seconds(), Fired: w.nemesis.Fired, Annotations: w.Journal.Annotations}
+	r := &Result{
+		Seed:        w.Schedule.Seed,
+		Programs:    w.Launcher.Programs.Hash,
+		Outcomes:    w.History.Outcomes(),
+		Writes:      w.History.Writes(),
+		History:     w.History.Ops,
+		Virtual:     w.Timeline.Elapsed().Seconds(),
+		Fired:       w.nemesis.Fired,
+		Annotations: w.Journal.Annotations,
+	}
 	r.Beyond = w.nemesis.FiredBeyondRaft()
 	logs := w.checker.Logs.Replay()
 	r.Commits = w.checker.Logs.Check(logs)
@@ -206,7 +223,8 @@ func (w *simulation) checkAll(ctx context.Context) *Result {
 		n.Disk.Hash(w.Journal.MemoryHash)
 	}
 	sum := w.Journal.Trace.Sum()
-	r.Trace, r.Memory, r.Records = hex.EncodeToString(sum[:]), hex.EncodeToString(w.Journal.MemoryHash.Sum(nil)), w.Journal.Trace.Count()
+	r.Trace, r.Memory, r.Records = hex.EncodeToString(sum[:]), hex.EncodeToString(w.Journal.MemoryHash.Sum(nil)),
+		w.Journal.Trace.Count()
 	r.Failures, r.Found = w.Journal.Failures, slices.Sorted(maps.Keys(w.Journal.Found))
 	switch {
 	case len(r.Failures) > 0:

@@ -16,12 +16,17 @@ import (
 // TestFailureBeyondRaftIsLabelled: the report says if a failure was caused by a fault that Raft
 // does not tolerate.
 func TestFailureBeyondRaftIsLabelled(t *testing.T) {
-	failed := &Result{Verdict: Failed, Failures: []cluster.Failure{{Oracle: "digest"}, {Oracle: "digest"}, {Oracle: "replay"}}}
+	failed := &Result{
+		Verdict:  Failed,
+		Failures: []cluster.Failure{{Oracle: "digest"}, {Oracle: "digest"}, {Oracle: "replay"}},
+	}
 	if got := failed.Reason(); got != "failed: digest, replay" {
 		t.Errorf("%q", got)
 	}
 	failed.Beyond = []string{"lying-sync"}
-	if got := failed.Reason(); !strings.HasPrefix(got, "failed: digest, replay") || !strings.Contains(got, "Raft does not tolerate the faults lying-sync") {
+	got := failed.Reason()
+	if !strings.HasPrefix(got, "failed: digest, replay") ||
+		!strings.Contains(got, "Raft does not tolerate the faults lying-sync") {
 		t.Errorf("%q", got)
 	}
 }
@@ -36,7 +41,8 @@ func TestOraclesAreListed(t *testing.T) {
 		listed[o.ID] = true
 	}
 	fires := regexp.MustCompile(`\b(?:[fF]ail|problem|runFinalAction)\("([a-z][a-z -]*)"`)
-	found := namedIn(t, fires, listed, "internal/cluster/*.go", "internal/faults/*.go", "internal/oracles/*.go", "internal/tap/*.go", "../internal/testkit/nodedisk/*.go")
+	found := namedIn(t, fires, listed, "internal/cluster/*.go", "internal/faults/*.go", "internal/oracles/*.go",
+		"internal/tap/*.go", "../internal/testkit/nodedisk/*.go")
 	if len(found) < 30 {
 		t.Errorf("only %d oracles were found in the source", len(found))
 	}
@@ -53,7 +59,8 @@ func TestProbesAreListed(t *testing.T) {
 		listed[p.ID] = true
 	}
 	counts := regexp.MustCompile(`\b[rR]each\("([^"]+)"\)`)
-	found := namedIn(t, counts, listed, "internal/cluster/*.go", "internal/faults/*.go", "internal/oracles/*.go", "internal/tap/*.go")
+	found := namedIn(t, counts, listed, "internal/cluster/*.go", "internal/faults/*.go", "internal/oracles/*.go",
+		"internal/tap/*.go")
 	// these are counted by the names of constants
 	found[cluster.ProbeLeader], found[cluster.ProbeInstall], found[cluster.ProbeLoss] = true, true, true
 	for _, p := range applicationProbes() { // the applications count these
@@ -93,7 +100,10 @@ func namedIn(t *testing.T, what *regexp.Regexp, listed map[string]bool, patterns
 
 // TestRunThatStopsBeforeNodesStartHasAResult: a node may start late, after the first failure.
 func TestRunThatStopsBeforeNodesStartHasAResult(t *testing.T) {
-	w := newSimulation(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3}, cluster.Options{Until: "digest", Programs: &cluster.Programs{}})
+	w := newSimulation(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3}, cluster.Options{
+		Until:    "digest",
+		Programs: &cluster.Programs{},
+	})
 	w.Journal.Fail("digest", "at the start")
 	if r := w.checkAll(t.Context()); r.Verdict != Failed || len(r.Failures) != 1 {
 		t.Errorf("%s, failures: %v", r.Verdict, r.Failures)

@@ -47,13 +47,19 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	l := openLab(t)
 	s := lab.Draw(1000, schedule.Defaults{Duration: 8 * time.Second})
 	first := l.Run(t.Context(), s, cluster.Options{})
-	beside := l.Campaign(t.Context(), lab.Campaign{From: s.Seed, To: s.Seed + 1, Workers: 2, Defaults: schedule.Defaults{Duration: 8 * time.Second}})[0]
+	beside := l.Campaign(t.Context(), lab.Campaign{
+		From:     s.Seed,
+		To:       s.Seed + 1,
+		Workers:  2,
+		Defaults: schedule.Defaults{Duration: 8 * time.Second},
+	})[0]
 	before := runtime.GOMAXPROCS(1)
 	alone := l.Run(t.Context(), s, cluster.Options{})
 	runtime.GOMAXPROCS(before)
 	for name, again := range map[string]*sim.Result{"beside another": beside, "on one CPU": alone} {
 		if again.Trace != first.Trace || again.Memory != first.Memory {
-			t.Errorf("seed %d %s: trace %.12s and %.12s, memory %.12s and %.12s", s.Seed, name, again.Trace, first.Trace, again.Memory, first.Memory)
+			t.Errorf("seed %d %s: trace %.12s and %.12s, memory %.12s and %.12s",
+				s.Seed, name, again.Trace, first.Trace, again.Memory, first.Memory)
 		}
 	}
 }

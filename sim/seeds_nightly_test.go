@@ -17,11 +17,20 @@ import (
 // end. Clients add the rest after the recovery, but a run that had almost none stays vacuous.
 func TestClientsAddMissingWrites(t *testing.T) {
 	l := openLab(t)
-	for duration, want := range map[time.Duration]sim.Verdict{45 * time.Second: sim.Good, 3 * time.Second: sim.Vacuous} {
+	for duration, want := range map[time.Duration]sim.Verdict{
+		45 * time.Second: sim.Good,
+		3 * time.Second:  sim.Vacuous,
+	} {
 		t.Run(duration.String(), func(t *testing.T) {
 			t.Parallel()
-			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: schedule.Duration(duration),
-				Workload: schedule.Workload{Clients: 1, Keys: 4, Pause: schedule.Duration(time.Second), ValueBytes: 64}}, cluster.Options{})
+			r := l.Run(t.Context(), &schedule.Schedule{
+				Version:  schedule.Version,
+				Seed:     1,
+				Shards:   1,
+				Nodes:    3,
+				Duration: schedule.Duration(duration),
+				Workload: schedule.Workload{Clients: 1, Keys: 4, Pause: schedule.Duration(time.Second), ValueBytes: 64},
+			}, cluster.Options{})
 			if r.Verdict != want || len(r.Failures) > 0 {
 				t.Errorf("%s after %d writes, %v; want %s", r.Verdict, r.Writes, r.Failures, want)
 			}
@@ -55,14 +64,34 @@ func TestHeartbeatsDuringFsync(t *testing.T) {
 		fault schedule.Fault
 		lost  bool
 	}{
-		{schedule.Fault{ID: "disk-stall", At: 4 * second, For: 5 * second, Nodes: []string{"leader:0"}, Amount: 5, Mode: "sync"}, false},
+		{
+			schedule.Fault{
+				ID:     "disk-stall",
+				At:     4 * second,
+				For:    5 * second,
+				Nodes:  []string{"leader:0"},
+				Amount: 5,
+				Mode:   "sync",
+			},
+			false,
+		},
 		{schedule.Fault{ID: "pause", At: 4 * second, For: 5 * second, Nodes: []string{"leader:0"}}, true},
 	} {
 		t.Run(c.fault.ID, func(t *testing.T) {
 			t.Parallel()
-			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 10 * second,
+			r := l.Run(t.Context(), &schedule.Schedule{
+				Version:  schedule.Version,
+				Seed:     1,
+				Shards:   1,
+				Nodes:    3,
+				Duration: 10 * second,
 				Workload: schedule.Workload{Clients: 3, Keys: 4, Rate: 20, ValueBytes: 64},
-				Flags:    []string{"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms", "--disk-stall-timeout=30s"}, Faults: []schedule.Fault{c.fault}}, cluster.Options{})
+				Flags: []string{
+					"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms",
+					"--disk-stall-timeout=30s",
+				},
+				Faults: []schedule.Fault{c.fault},
+			}, cluster.Options{})
 			if r.Fired[c.fault.ID] == 0 || len(r.Failures) > 0 {
 				t.Errorf("fired %v, failures %v", r.Fired, r.Failures)
 			}

@@ -67,18 +67,26 @@ func TestDrawnSchedulesAreGood(t *testing.T) {
 }
 
 func runSeeds(t *testing.T, from, to uint64) {
-	if deadline, ok := t.Deadline(); ok && time.Until(deadline) < time.Duration(to-from+1)*slowSeed/time.Duration(runtime.GOMAXPROCS(0)) {
+	deadline, ok := t.Deadline()
+	if ok && time.Until(deadline) < time.Duration(to-from+1)*slowSeed/time.Duration(runtime.GOMAXPROCS(0)) {
 		t.Fatalf("%d seeds may take longer than the time that go test allows: add -timeout 0", to-from+1)
 	}
 	l := openLab(t)
 	began := time.Now()
-	results := l.Campaign(t.Context(), lab.Campaign{From: from, To: to, Workers: runtime.GOMAXPROCS(0), Done: func(_ *schedule.Schedule, r *sim.Result) bool {
-		t.Logf("seed %d: %s, %v, %d writes, faults %v, %.0f virtual seconds in %.1f", r.Seed, r.Verdict, r.Outcomes, r.Writes, r.Fired, r.Virtual, r.Wall)
-		return true
-	}})
+	results := l.Campaign(t.Context(), lab.Campaign{
+		From:    from,
+		To:      to,
+		Workers: runtime.GOMAXPROCS(0),
+		Done: func(_ *schedule.Schedule, r *sim.Result) bool {
+			t.Logf("seed %d: %s, %v, %d writes, faults %v, %.0f virtual seconds in %.1f",
+				r.Seed, r.Verdict, r.Outcomes, r.Writes, r.Fired, r.Virtual, r.Wall)
+			return true
+		},
+	})
 	for _, r := range results {
 		for _, f := range r.Failures {
-			t.Errorf("seed %d, %.3f s, %s: %s\nlook at it: go run ./cmd/kvsim run --seed %d", r.Seed, f.At, f.Oracle, f.Detail, r.Seed)
+			t.Errorf("seed %d, %.3f s, %s: %s\nlook at it: go run ./cmd/kvsim run --seed %d",
+				r.Seed, f.At, f.Oracle, f.Detail, r.Seed)
 		}
 		if r.Verdict == sim.Undecided {
 			t.Errorf("seed %d is undecided", r.Seed)
@@ -95,7 +103,8 @@ func runSeeds(t *testing.T, from, to uint64) {
 			}
 		}
 		if s.Judged() {
-			t.Errorf("%d leader changes (median), %.0f %% with a snapshot installed, %.0f %% with a restart after a loss; in too few seeds: %v", s.Leaders, 100*s.Installs, 100*s.Losses, s.Dead)
+			t.Errorf("%d leader changes (median), %.0f %% with a snapshot installed, %.0f %% with a restart after a "+
+				"loss; in too few seeds: %v", s.Leaders, 100*s.Installs, 100*s.Losses, s.Dead)
 		}
 	}
 }

@@ -18,8 +18,14 @@ import (
 
 // viewer assembles the data for the trace viewer. It is called after the verdict is known.
 func (w *simulation) viewer(r *Result) *traceviewer.Run {
-	run := &traceviewer.Run{Title: fmt.Sprintf("Simulated run, seed %d", w.Schedule.Seed), Verdict: string(r.Verdict), End: int64(w.Timeline.Elapsed()),
-		Periods: w.Journal.Recorder.Periods(), Messages: w.Tap.Messages(), Operations: r.History}
+	run := &traceviewer.Run{
+		Title:      fmt.Sprintf("Simulated run, seed %d", w.Schedule.Seed),
+		Verdict:    string(r.Verdict),
+		End:        int64(w.Timeline.Elapsed()),
+		Periods:    w.Journal.Recorder.Periods(),
+		Messages:   w.Tap.Messages(),
+		Operations: r.History,
+	}
 	for _, n := range w.Topology.Nodes {
 		run.Nodes = append(run.Nodes, n.Name)
 	}
@@ -28,7 +34,8 @@ func (w *simulation) viewer(r *Result) *traceviewer.Run {
 	}
 	switch {
 	case len(r.Beyond) > 0:
-		run.Warning = "Failures are normal in this run. Raft does not tolerate its faults " + strings.Join(r.Beyond, ", ") + "."
+		run.Warning = "Failures are normal in this run. Raft does not tolerate its faults " +
+			strings.Join(r.Beyond, ", ") + "."
 	case r.Verdict == Vacuous:
 		run.Warning = r.Reason()
 	}
@@ -74,7 +81,8 @@ func (w *simulation) explainFailures(r *Result) []traceviewer.Failure {
 	ofHistory := func(f traceviewer.Failure) bool {
 		return slices.Contains([]string{"linearizability", "porcupine", "replay"}, f.Check)
 	}
-	if violations := traceviewer.Violations(r.Report, int64(w.Timeline.Elapsed())); len(violations) > 0 && slices.ContainsFunc(list, ofHistory) {
+	violations := traceviewer.Violations(r.Report, int64(w.Timeline.Elapsed()))
+	if len(violations) > 0 && slices.ContainsFunc(list, ofHistory) {
 		return append(slices.DeleteFunc(list, ofHistory), violations...)
 	}
 	return list
@@ -83,7 +91,9 @@ func (w *simulation) explainFailures(r *Result) []traceviewer.Failure {
 // addWrongRead attaches the offending read to failure f, and writes a summary. It does nothing
 // unless f occurred at the time of a reply and quotes that operation.
 func (w *simulation) addWrongRead(f *traceviewer.Failure) {
-	i := slices.IndexFunc(w.History.Ops, func(o lin.Operation) bool { return o.Return == f.At && strings.Contains(f.Detail, o.String()) })
+	i := slices.IndexFunc(w.History.Ops, func(o lin.Operation) bool {
+		return o.Return == f.At && strings.Contains(f.Detail, o.String())
+	})
 	if i < 0 {
 		return
 	}
@@ -92,7 +102,8 @@ func (w *simulation) addWrongRead(f *traceviewer.Failure) {
 	switch f.Check {
 	case "read index":
 		committed := w.Tap.CommittedBefore(wire.Shard(read.Receipt.Shard), timeline.Time(read.Call))
-		f.Summary = fmt.Sprintf("%s answered a read from old data: it had applied the log up to entry %d, but entry %d was already committed", read.Node, read.Receipt.Index, committed)
+		f.Summary = fmt.Sprintf("%s answered a read from old data: it had applied the log up to entry %d, "+
+			"but entry %d was already committed", read.Node, read.Receipt.Index, committed)
 		f.Messages = w.Tap.Acknowledgement(wire.Shard(read.Receipt.Shard), committed)
 	case "bounded reads":
 		f.Summary = read.Node + " answered a read with a value that is older than its limit allows"

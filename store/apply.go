@@ -102,7 +102,8 @@ func (m *StateMachine) write(c *Command) Result {
 func (m *StateMachine) execute(c *Command, r *Result) {
 	s := &m.state.slots[r.Slot]
 	if c.Kind == CommandPut && c.Condition == Always {
-		m.store(c, r, c.Value, m.state.expiryFor(c)) // fast path for the most frequent command: the old row need not be looked up
+		// fast path for the most frequent command: the old row need not be looked up
+		m.store(c, r, c.Value, m.state.expiryFor(c))
 		return
 	}
 	switch c.Kind {

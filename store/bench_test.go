@@ -57,7 +57,10 @@ func benchmarkPuts(b *testing.B, size int, idempotencyKey string) {
 					commands[j].IdempotencyKey = fmt.Sprint(idempotencyKey, n)
 				}
 			}
-			entries[i] = AppendEntry(entries[i][:0], Entry{Stopwatch: Reading{1, uint64(round) * IdempotencyLifetime}, Commands: commands})
+			entries[i] = AppendEntry(entries[i][:0], Entry{
+				Stopwatch: Reading{1, uint64(round) * IdempotencyLifetime},
+				Commands:  commands,
+			})
 		}
 	}
 	prepare(0)
@@ -90,12 +93,20 @@ func BenchmarkExpiry(b *testing.B) {
 				m := started(b, identity(LastByte))
 				commands := make([]Command, 500)
 				for i := range keys {
-					commands[i%500] = Command{Kind: CommandPut, Key: benchmarkKey(nil, uint64(i)), Value: make([]byte, 100), TTL: ttl}
+					commands[i%500] = Command{
+						Kind:  CommandPut,
+						Key:   benchmarkKey(nil, uint64(i)),
+						Value: make([]byte, 100),
+						TTL:   ttl,
+					}
 					if i%500 == 499 {
 						mustApply(b, m, Entry{Stopwatch: Reading{1, 1}, Commands: commands})
 					}
 				}
-				entry := AppendEntry(nil, Entry{Stopwatch: Reading{1, 5000}, Commands: []Command{put("meanwhile", "v")}})
+				entry := AppendEntry(nil, Entry{
+					Stopwatch: Reading{1, 5000},
+					Commands:  []Command{put("meanwhile", "v")},
+				})
 				b.StartTimer()
 				for range keys / MaxExpirations {
 					began := time.Now()
@@ -139,7 +150,10 @@ func BenchmarkScan(b *testing.B) {
 			for b.Loop() {
 				i++
 				n := 0
-				v.Scan(Selection{Prefix: []byte("user:"), After: benchmarkKey(nil, i%1000)}, func([]byte, Row) bool { n++; return n < limit })
+				v.Scan(Selection{Prefix: []byte("user:"), After: benchmarkKey(nil, i%1000)}, func([]byte, Row) bool {
+					n++
+					return n < limit
+				})
 			}
 		})
 	}
@@ -164,7 +178,9 @@ func BenchmarkPublish(b *testing.B) {
 				m.View().Get(key)
 			}
 		})
-		entry := AppendEntry(nil, Entry{Commands: []Command{{Kind: CommandPut, Key: benchmarkKey(nil, 7), Value: make([]byte, 100)}}})
+		entry := AppendEntry(nil, Entry{
+			Commands: []Command{{Kind: CommandPut, Key: benchmarkKey(nil, 7), Value: make([]byte, 100)}},
+		})
 		b.ReportAllocs()
 		b.ResetTimer()
 		for i := range b.N {
@@ -281,7 +297,12 @@ func BenchmarkSplit(b *testing.B) {
 	m := started(b, identity(LastByte))
 	var commands []Command
 	for i := range uint64(rows) {
-		commands = append(commands, Command{Kind: CommandPut, Key: binary.BigEndian.AppendUint64(nil, i), Value: make([]byte, 100), IdempotencyKey: fmt.Sprint(i)})
+		commands = append(commands, Command{
+			Kind:           CommandPut,
+			Key:            binary.BigEndian.AppendUint64(nil, i),
+			Value:          make([]byte, 100),
+			IdempotencyKey: fmt.Sprint(i),
+		})
 		if len(commands) == 512 || i == rows-1 {
 			do(b, m, i/100, commands...)
 			commands = commands[:0]

@@ -16,7 +16,10 @@ func TestBucketOfAKey(t *testing.T) {
 
 // Sets that begin and end at a few places show their errors at these and their neighbours.
 func TestBucketSetAgainstPredicates(t *testing.T) {
-	edges := []Bucket{0, 1, 2, 254, 255, 256, 257, 300, 511, 512, 513, 767, 768, BucketCount - 257, BucketCount - 256, BucketCount - 2, BucketCount - 1}
+	edges := []Bucket{
+		0, 1, 2, 254, 255, 256, 257, 300, 511, 512, 513, 767, 768, BucketCount - 257, BucketCount - 256,
+		BucketCount - 2, BucketCount - 1,
+	}
 	draw := func(t *rapid.T) (set BucketSet, has func(Bucket) bool) {
 		var ranges [][2]Bucket
 		for range rapid.IntRange(0, 4).Draw(t, "ranges") {
@@ -46,7 +49,9 @@ func TestBucketSetAgainstPredicates(t *testing.T) {
 }
 
 func FuzzParseBucketSet(f *testing.F) {
-	for _, text := range []string{"", "3,9-11,101:0-127", "0-255:7", "4,3", "1:9,1:3", "1-2:3,2:5", "256", "1:", "5-4", ","} {
+	for _, text := range []string{
+		"", "3,9-11,101:0-127", "0-255:7", "4,3", "1:9,1:3", "1-2:3,2:5", "256", "1:", "5-4", ",",
+	} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -68,7 +73,9 @@ func TestTextOfBuckets(t *testing.T) {
 
 func TestViewsOfDifferentMomentsDoNotCoverAllBuckets(t *testing.T) {
 	half, rest := bucketRange('a', 0, 127), AllBuckets().Without(bucketRange('a', 0, 127))
-	if !CoversAllBuckets([]BucketSet{half, rest}) || CoversAllBuckets([]BucketSet{rest}) || CoversAllBuckets([]BucketSet{half, AllBuckets()}) || CoversAllBuckets([]BucketSet{rest, bucketRange('b', 0, 127)}) {
+	if !CoversAllBuckets([]BucketSet{half, rest}) || CoversAllBuckets([]BucketSet{rest}) ||
+		CoversAllBuckets([]BucketSet{half, AllBuckets()}) ||
+		CoversAllBuckets([]BucketSet{rest, bucketRange('b', 0, 127)}) {
 		t.Error("each place must be in exactly one set")
 	}
 }

@@ -55,7 +55,8 @@ func (c *Change) LacksOldValue() bool { return c.lacksOldValue }
 
 func (c *Change) dropOldValue() {
 	old := c.before
-	c.before, c.lacksOldValue = newRow(old.key(), nil, old.revision(), old.created(), old.modified(), old.expires()), true
+	c.before = newRow(old.key(), nil, old.revision(), old.created(), old.modified(), old.expires())
+	c.lacksOldValue = true
 	if c.Kind != Stored {
 		c.row = c.before
 	}
@@ -125,7 +126,8 @@ func (m *StateMachine) recordChange(c Change) {
 // no longer keeps old values. Otherwise it would have to drop whole changes, which would also end
 // the watches of unrelated keys.
 func (l *changeLog) record(c Change) {
-	if c.before != nil && l.kept > 2*changeBlockBytes && l.kept/(recentChangesFactor/2) > l.limit && len(c.before.value()) > changeOverhead {
+	if c.before != nil && l.kept > 2*changeBlockBytes && l.kept/(recentChangesFactor/2) > l.limit &&
+		len(c.before.value()) > changeOverhead {
 		c.dropOldValue()
 	}
 	if l.newest == nil || l.newest.count == changeBlockSize || l.newest.bytes >= changeBlockBytes {
@@ -214,7 +216,8 @@ func (v *View) ChangesSince(after Revision, keys Keys, buckets BucketSet) (found
 		}
 	}
 	for s := range buckets.Slots {
-		if isMissing[s] && v.slot(s).mayHaveChanged(keys, after) { // dropped changes matter only if they may have affected these keys
+		// dropped changes matter only if they may have affected these keys
+		if isMissing[s] && v.slot(s).mayHaveChanged(keys, after) {
 			return nil, false
 		}
 	}
@@ -231,7 +234,7 @@ func (v *View) ChangesAfter(older *View) ([]*Change, bool) {
 	}
 	var found []*Change
 	for at, c := range v.changes.backwards {
-		if found = append(found, c); at == older.changes || at.count == 0 && at.block.precededBy(older.changes) {
+		if found = append(found, c); at == older.changes || (at.count == 0 && at.block.precededBy(older.changes)) {
 			slices.Reverse(found)
 			return found, true
 		}

@@ -30,7 +30,8 @@ func TestChangesAreKeptWithinTheirBound(t *testing.T) {
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	child.KeepChanges(100_000)
 	do(t, child, 1, put("a", "new"))
-	if changes, ok := child.View().ChangesSince(0, allKeys(), WholeSlots('a')); !ok || len(changes) != 51 || string(changes[50].Key()) != "a" {
+	if changes, ok := child.View().ChangesSince(0, allKeys(), WholeSlots('a')); !ok || len(changes) != 51 ||
+		string(changes[50].Key()) != "a" {
 		t.Errorf("after a split: %d changes, %v", len(changes), ok)
 	}
 	middle := m.View()
@@ -102,7 +103,10 @@ func TestLargeDeletionKeepsItsChanges(t *testing.T) {
 		do(t, m, 1, put(fmt.Sprint("large", i), string(make([]byte, 256<<10))))
 	}
 	before := m.View()
-	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Buckets: before.Buckets()}})
+	do(t, m, 1, Command{
+		Kind:     CommandDeletePrefix,
+		Deletion: &PrefixDeletion{Prefix: "large", Buckets: before.Buckets()},
+	})
 	if changes, ok := m.View().ChangesAfter(before); !ok || len(changes) != 40 {
 		t.Errorf("%d changes, %v", len(changes), ok)
 	} else if changes[0].LacksOldValue() || !changes[39].LacksOldValue() {
@@ -123,7 +127,8 @@ func TestChangesOfAQuietSlotOutliveThoseOfOthers(t *testing.T) {
 		do(t, m, 1, put("other:b", "x"))
 	}
 	do(t, m, 1, del("watched:a"))
-	if changes, ok := m.View().ChangesSince(seen, Keys{Start: []byte("watched:"), IsPrefix: true}, AllBuckets()); !ok || len(changes) != 1 {
+	changes, ok := m.View().ChangesSince(seen, Keys{Start: []byte("watched:"), IsPrefix: true}, AllBuckets())
+	if !ok || len(changes) != 1 {
 		t.Errorf("%d changes, %v", len(changes), ok)
 	}
 }
@@ -148,7 +153,7 @@ func TestPositionCoversNewShards(t *testing.T) {
 		"in the future":           {Position{{0, 1}, {2, 8}}, 0},
 		"of other shards":         {Position{{3, 1}}, 0},
 	} {
-		if got, ok := view.SeenUpTo(test.position); ok != (test.want > 0) || ok && got != test.want {
+		if got, ok := view.SeenUpTo(test.position); ok != (test.want > 0) || (ok && got != test.want) {
 			t.Errorf("%s: %d, %v", name, got, ok)
 		}
 	}

@@ -75,7 +75,8 @@ func TestElapsedTime(t *testing.T) {
 					}
 				}
 				if got := m.View().Elapsed(); got != counted+best || got > now || got < before {
-					t.Fatalf("term %d: %d ms counted, %d before, measured %d; %d have passed", term, got, before, counted+best, now)
+					t.Fatalf("term %d: %d ms counted, %d before, measured %d; %d have passed",
+						term, got, before, counted+best, now)
 				}
 				before = counted + best
 				if running.Term != term && rapid.Bool().Draw(t, "starts") {

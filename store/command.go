@@ -126,7 +126,9 @@ type Command struct {
 
 	Split *Split // plan split, advance split, split, release split snapshot
 
-	ClusterNode *Node    // register node: all fields; drain and cancel drain: Name, Disk and Draining; remove: Name and Disk
+	// register node: all fields; drain and cancel drain: Name, Disk and Draining; remove: Name and
+	// Disk
+	ClusterNode *Node
 	Staying     []string // names of nodes: see CommandDrainNode
 
 	Token *Token // create token; revoke token: Name

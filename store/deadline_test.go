@@ -38,7 +38,9 @@ func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
 	for _, clock := range []uint64{50, 300} {
 		v := m.View()
 		_, found := v.Get(create.Key)
-		if _, refused := v.DryRun(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.ShowsDueRowWhere(299, everyKey) || !v.ShowsDueRowWhere(300, everyKey) {
+		_, refused := v.DryRun(&create)
+		if found || refused || len(visibleDeadlines(v)) != 1 || v.ShowsDueRowWhere(299, everyKey) ||
+			!v.ShowsDueRowWhere(300, everyKey) {
 			t.Errorf("before %d: found %v, refused %v, %d keys", clock, found, refused, v.Count(KeyRange{}))
 		}
 		do(t, m, clock)
@@ -51,14 +53,23 @@ func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
 func TestLockedRowExpiresWhenItIsUnlocked(t *testing.T) {
 	for decision, want := range map[Decision]map[string]uint64{Abort: {}, ExecuteThen: {"k": 300}, ExecuteElse: {}} {
 		m, key := started(t, identity(LastByte)), []byte("k")
-		txn := &Transaction{ID: TransactionID{1}, Decision: decision, Keys: [][]byte{key},
-			Then: []Command{{Kind: CommandSetExpiry, Key: key, Deadline: 300}}, Else: []Command{put("k", "w").until(150)}}
+		txn := &Transaction{
+			ID:       TransactionID{1},
+			Decision: decision,
+			Keys:     [][]byte{key},
+			Then:     []Command{{Kind: CommandSetExpiry, Key: key, Deadline: 300}},
+			Else:     []Command{put("k", "w").until(150)},
+		}
 		do(t, m, 1, put("k", "v").until(100), Command{Kind: CommandPrepare, Key: key, Transaction: txn})
 		do(t, m, 200, del("k"))
-		if v := m.View(); !v.ShowsDueRowWhere(200, everyKey) || !v.ShowsDueRow(200, key) || v.ShowsDueRowWhere(99, everyKey) {
+		v := m.View()
+		if !v.ShowsDueRowWhere(200, everyKey) || !v.ShowsDueRow(200, key) || v.ShowsDueRowWhere(99, everyKey) {
 			t.Fatal("the locked row must stay, and be due from its deadline on")
 		}
-		do(t, m, 200, Command{Kind: CommandFinish, Transaction: &Transaction{ID: txn.ID, Decision: decision, Keys: txn.Keys}})
+		do(t, m, 200, Command{
+			Kind:        CommandFinish,
+			Transaction: &Transaction{ID: txn.ID, Decision: decision, Keys: txn.Keys},
+		})
 		if got := visibleDeadlines(m.View()); !maps.Equal(got, want) {
 			t.Errorf("decision %d: %v, want %v", decision, got, want)
 		}
@@ -70,7 +81,8 @@ func TestRestoreKeepsDeadlines(t *testing.T) {
 	restore := func(key string, deadline uint64) Command {
 		return Command{Kind: CommandRestore, Key: []byte(key), Revision: 3, BaseRevision: 50, Deadline: deadline}
 	}
-	for _, r := range do(t, m, 200, Command{Kind: CommandPrepareRestore, BaseRevision: 50}, restore("past-a", 100), restore("past-a", 100), restore("later-a", 300)) {
+	for _, r := range do(t, m, 200, Command{Kind: CommandPrepareRestore, BaseRevision: 50}, restore("past-a", 100),
+		restore("past-a", 100), restore("later-a", 300)) {
 		if !r.Code.Applied() {
 			t.Errorf("%+v", r)
 		}

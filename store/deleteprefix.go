@@ -70,7 +70,7 @@ func (st *state) hasLockInDeletion(d *PrefixDeletion, last string) (found bool) 
 	for slot := range d.Buckets.Slots {
 		st.slots[slot].locks.scan(func(r row) bool {
 			key := string(r.key())
-			found = found || strings.HasPrefix(key, d.Prefix) && d.includes(r.key()) && (last == "" || key <= last)
+			found = found || (strings.HasPrefix(key, d.Prefix) && d.includes(r.key()) && (last == "" || key <= last))
 			return !found
 		})
 	}

@@ -29,7 +29,13 @@ func (prepared *divisions) divide(slot Slot, content *slotContent, leaving Bucke
 	if prepared != nil && prepared[slot] != nil && prepared[slot].leaving == leaving {
 		old = prepared[slot]
 	}
-	d := &division{leaving: leaving, source: content, stays: new(old.stays.fork()), leaves: new(old.leaves.fork()), divided: old.divided}
+	d := &division{
+		leaving: leaving,
+		source:  content,
+		stays:   new(old.stays.fork()),
+		leaves:  new(old.leaves.fork()),
+		divided: old.divided,
+	}
 	d.follow(old.source, func(s *slotContent) *rowTree { return &s.rows }, row.key)
 	d.follow(old.source, func(s *slotContent) *rowTree { return &s.locks }, row.key)
 	d.follow(old.source, func(s *slotContent) *rowTree { return &s.decisions }, primaryOfDecision)
@@ -88,7 +94,9 @@ func (d *division) followExpiry(r row, isNew bool) {
 // include keys that were not removed.
 func (d *division) complete(part *slotContent) slotContent {
 	whole := *part
-	whole.revision, whole.idempotencyRows, whole.removals = d.source.revision, d.source.idempotencyRows, d.source.removals
+	whole.revision = d.source.revision
+	whole.idempotencyRows = d.source.idempotencyRows
+	whole.removals = d.source.removals
 	whole.digest = part.digest.plus(d.source.digest.minus(d.divided))
 	return whole.fork()
 }
@@ -119,7 +127,8 @@ func (m *StateMachine) PrepareSplit(leaving BucketSet) {
 		prepared[slot] = earlier.divide(slot, v.slot(slot), part)
 	}
 	m.prepared.Store(prepared)
-	if m.View().ownership != v.ownership { // the split was applied meanwhile, so nothing else would free the preparation
+	// the split was applied meanwhile, so nothing else would free the preparation
+	if m.View().ownership != v.ownership {
 		m.prepared.CompareAndSwap(prepared, nil)
 	}
 }

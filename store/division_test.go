@@ -100,12 +100,25 @@ func TestAllOfAKeyGoesWithIt(t *testing.T) {
 	write := put(string(leaves), "1").under("once")
 	write.TTL = 1000
 	prepare := func(id byte, key []byte) Command {
-		return Command{Kind: CommandPrepare, Key: key, Transaction: &Transaction{ID: TransactionID{id}, Then: []Command{put(string(key), "2")}, Keys: [][]byte{key}}}
+		return Command{
+			Kind: CommandPrepare,
+			Key:  key,
+			Transaction: &Transaction{
+				ID:   TransactionID{id},
+				Then: []Command{put(string(key), "2")},
+				Keys: [][]byte{key},
+			},
+		}
 	}
 	decide := func(id byte) Command {
-		return Command{Kind: CommandDecide, Key: leaves, Transaction: &Transaction{ID: TransactionID{id}, Decision: ExecuteThen}}
+		return Command{
+			Kind:        CommandDecide,
+			Key:         leaves,
+			Transaction: &Transaction{ID: TransactionID{id}, Decision: ExecuteThen},
+		}
 	}
-	do(t, m, 1, write, put(string(leaves), "1").under("stream").in(5, 0), write, put(string(stays), "1"), decide(9), prepare(1, leaves), decide(1))
+	do(t, m, 1, write, put(string(leaves), "1").under("stream").in(5, 0), write, put(string(stays), "1"), decide(9),
+		prepare(1, leaves), decide(1))
 	do(t, m, 1, dividing(1, 2, BucketRange(BucketOf(leaves), BucketOf(leaves))))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	if v := m.View(); v.Keys() != 1 || v.HasLocks() || len(v.Decided()) > 0 {
@@ -114,12 +127,17 @@ func TestAllOfAKeyGoesWithIt(t *testing.T) {
 	if changes, ok := child.View().ChangesSince(0, allKeys(), child.View().Buckets()); !ok || len(changes) != 2 {
 		t.Errorf("the new shard has %d changes, %v", len(changes), ok)
 	}
-	finish := Command{Kind: CommandFinish, Transaction: &Transaction{ID: TransactionID{1}, Decision: Abort, Keys: [][]byte{leaves}}}
+	finish := Command{
+		Kind:        CommandFinish,
+		Transaction: &Transaction{ID: TransactionID{1}, Decision: Abort, Keys: [][]byte{leaves}},
+	}
 	var codes []Code
-	for _, r := range do(t, child, 1, del(string(leaves)), decide(1), finish, prepare(9, leaves), write, put(string(leaves), "0").under("stream").in(4, 0), put(string(stays), "")) {
+	for _, r := range do(t, child, 1, del(string(leaves)), decide(1), finish, prepare(9, leaves), write,
+		put(string(leaves), "0").under("stream").in(4, 0), put(string(stays), "")) {
 		codes = append(codes, r.Code)
 	}
-	if want := []Code{Locked, ExecutedThen, OK, Aborted, Created, IdempotencyPassed, NotOwner}; !slices.Equal(codes, want) {
+	want := []Code{Locked, ExecutedThen, OK, Aborted, Created, IdempotencyPassed, NotOwner}
+	if !slices.Equal(codes, want) {
 		t.Errorf("the new shard answers %v, want %v", codes, want)
 	}
 }
@@ -133,7 +151,8 @@ func TestExpiryGoesWithAKeyOfADividedSlot(t *testing.T) {
 	do(t, m, 1, dividing(1, 2, BucketRange(bucket, bucket)))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	if stays, leaves := m.View().NextExpiry(), child.View().NextExpiry(); stays == due || leaves != due {
-		t.Errorf("the next expiry is at %d in the parent and at %d in the new shard, want %d in the new shard only", stays, leaves, due)
+		t.Errorf("the next expiry is at %d in the parent and at %d in the new shard, want %d in the new shard only",
+			stays, leaves, due)
 	}
 }
 

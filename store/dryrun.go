@@ -29,7 +29,7 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	}
 	r := Result{Slot: SlotOf(c.Key), Epoch: v.epoch}
 	slot := v.slot(r.Slot)
-	if slot.isLocked(c.Key) || v.HasHiddenRows() && v.hides(slot.rows.get(c.Key)) {
+	if slot.isLocked(c.Key) || (v.HasHiddenRows() && v.hides(slot.rows.get(c.Key))) {
 		return Result{}, false
 	}
 	if c.Kind == CommandRestore {

@@ -19,7 +19,8 @@ func TestDryRun(t *testing.T) {
 			want, none := before.DryRun(&c)
 			got := mustApply(t, m, Entry{Commands: []Command{c}})[0]
 			after := m.View()
-			changed := before.Digest() != after.Digest() || !sameTable(before, after) || before.Revision() != after.Revision()
+			changed := before.Digest() != after.Digest() || !sameTable(before, after) ||
+				before.Revision() != after.Revision()
 			if none && (!reflect.DeepEqual(got, want) || changed) {
 				t.Fatalf("%+v: the view said %+v, the machine %+v; changed: %v", c, want, got, changed)
 			}

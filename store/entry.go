@@ -333,7 +333,8 @@ func decodeWrite(c *cursor, cmd *Command) {
 
 func decodeFlags(c *cursor, cmd *Command) {
 	flags := c.byte()
-	if flags >= flagBounded<<1 || cmd.Kind != CommandIncrement && flags >= flagBounded || cmd.Kind == CommandDelete && flags >= flagExpires {
+	if flags >= flagBounded<<1 || (cmd.Kind != CommandIncrement && flags >= flagBounded) ||
+		(cmd.Kind == CommandDelete && flags >= flagExpires) {
 		c.err = fmt.Errorf("unknown condition or flag %d", flags)
 		return
 	}

@@ -14,7 +14,8 @@ import (
 
 var genEntry = rapid.Custom(func(t *rapid.T) Entry {
 	return Entry{
-		Time: rapid.Uint64().Draw(t, "time"), Stopwatch: Reading{rapid.Uint64().Draw(t, "term"), rapid.Uint64().Draw(t, "reading")},
+		Time:        rapid.Uint64().Draw(t, "time"),
+		Stopwatch:   Reading{rapid.Uint64().Draw(t, "term"), rapid.Uint64().Draw(t, "reading")},
 		ExpiryLimit: rapid.SampledFrom([]uint64{0, 0, 1, 300}).Draw(t, "expiry limit"),
 		Commands:    rapid.SliceOfN(genCommand, 0, 10).Draw(t, "commands"),
 	}
@@ -65,10 +66,23 @@ func TestEncodedSizeIsAnUpperLimit(t *testing.T) {
 		IdempotencyKey: strings.Repeat("i", 255), Number: most, After: most,
 	}
 	init := Command{Kind: CommandInit, Identity: &Identity{strings.Repeat("c", 300), 1<<32 - 1, 1<<32 - 1, Hash, most}}
-	for _, c := range []Command{c, init, {Kind: CommandInit}, {Kind: CommandTermStart, Node: "node"},
+	for _, c := range []Command{
+		c,
+		init,
+		{Kind: CommandInit},
+		{Kind: CommandTermStart, Node: "node"},
 		{Kind: CommandRegisterShard, Shard: 1<<32 - 1, Members: make([]Member, 300)},
-		{Kind: CommandSplit, Split: &Split{NewShard: 1<<32 - 1, Epoch: most}}, {Kind: CommandPlanSplit, Split: &Split{Parent: 1<<32 - 1}}} {
-		if got, bound := len(AppendEntry(nil, Entry{Time: most, Stopwatch: Reading{most, most}, ExpiryLimit: most, Commands: []Command{c}})), c.EncodedSize()+55; got > bound {
+		{Kind: CommandSplit, Split: &Split{NewShard: 1<<32 - 1, Epoch: most}},
+		{Kind: CommandPlanSplit, Split: &Split{Parent: 1<<32 - 1}},
+	} {
+		got := len(AppendEntry(nil, Entry{
+			Time:        most,
+			Stopwatch:   Reading{most, most},
+			ExpiryLimit: most,
+			Commands:    []Command{c},
+		}))
+		bound := c.EncodedSize() + 55
+		if got > bound {
 			t.Errorf("kind %d: %d bytes, bound %d", c.Kind, got, bound)
 		}
 	}
@@ -132,10 +146,14 @@ func TestEntryFormat(t *testing.T) {
 		ID: TransactionID{1}, Decision: ExecuteElse, Deadline: 200, ReadElsewhere: 201, Keys: [][]byte{[]byte("k")},
 		FirstDeadlineElsewhere: 202,
 	}}}
-	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" + "ca01" + "00" + "00" + "00" + "01" + "016b")
+	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" +
+		"ca01" + "00" + "00" + "00" + "01" + "016b")
 	e.Commands = []Command{{Kind: CommandTransact, Key: []byte("k"), Transaction: &Transaction{
-		Compare: []Comparison{{Kind: IsGreater, Key: []byte("k"), Number: -2}, {Kind: IsLess, Key: []byte("k"), Number: 2}},
-		Then:    []Command{{Kind: CommandIncrement, Key: []byte("k"), Step: -2, Bounds: &Bounds{-1, 100}}},
+		Compare: []Comparison{
+			{Kind: IsGreater, Key: []byte("k"), Number: -2},
+			{Kind: IsLess, Key: []byte("k"), Number: 2},
+		},
+		Then: []Command{{Kind: CommandIncrement, Key: []byte("k"), Step: -2, Bounds: &Bounds{-1, 100}}},
 	}}}
 	check(head + "01" + "30" + "00" + "016b" + "00" + strings.Repeat("00", 16) + "00" +
 		"02" + "05" + "016b" + "03" + "06" + "016b" + "04" +
@@ -146,7 +164,10 @@ func TestEntryFormat(t *testing.T) {
 
 func TestDamagedEntries(t *testing.T) {
 	id := identity(Hash)
-	e := AppendEntry(nil, Entry{Time: 1, Commands: []Command{{Kind: CommandInit, Identity: &id}, put("key", "value").under("i"), del("key")}})
+	e := AppendEntry(nil, Entry{
+		Time:     1,
+		Commands: []Command{{Kind: CommandInit, Identity: &id}, put("key", "value").under("i"), del("key")},
+	})
 	damaged := bytes.Clone(e)
 	for i := range e {
 		if _, err := DecodeEntry(e[:i]); !errors.Is(err, ErrEntry) {
@@ -195,7 +216,9 @@ func TestDamagedEntries(t *testing.T) {
 
 // A short entry with large numbers in it must not cause a large allocation.
 func TestDecodeEntryLimitsMemory(t *testing.T) {
-	for _, body := range []string{"0700000000ffffffff0f", "07000000000120" + "00" + "ffffffff0f", "07000000000110000000" + "ffffffff0f"} {
+	for _, body := range []string{
+		"0700000000ffffffff0f", "07000000000120" + "00" + "ffffffff0f", "07000000000110000000" + "ffffffff0f",
+	} {
 		b, err := hex.DecodeString(body)
 		if err != nil {
 			t.Fatal(err)

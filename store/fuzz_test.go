@@ -19,9 +19,13 @@ func sealEntry(body []byte) []byte {
 func FuzzDecodeEntry(f *testing.F) {
 	id := identity(Hash)
 	for _, c := range []Command{
-		{Kind: CommandInit, Identity: &id}, {Kind: CommandTermStart, Node: "n"}, put("k", "v").when(IfRevision, 3).under("i"),
-		del("k").under("i").in(7, 5), {Kind: CommandRegisterShard, Members: []Member{{"a", "b", "c"}}},
-		{Kind: CommandPrepareRestore, BaseRevision: 9}, {Kind: CommandRestore, Key: []byte("k"), Revision: 1, BaseRevision: 9},
+		{Kind: CommandInit, Identity: &id},
+		{Kind: CommandTermStart, Node: "n"},
+		put("k", "v").when(IfRevision, 3).under("i"),
+		del("k").under("i").in(7, 5),
+		{Kind: CommandRegisterShard, Members: []Member{{"a", "b", "c"}}},
+		{Kind: CommandPrepareRestore, BaseRevision: 9},
+		{Kind: CommandRestore, Key: []byte("k"), Revision: 1, BaseRevision: 9},
 		{Kind: CommandPlanSplit, Split: &Split{Buckets: WholeSlots('a', 'b')}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 1, State: SplitHandedOver}},
 		{Kind: CommandSplit, Split: &Split{NewShard: 1, Buckets: WholeSlots('a', 'b'), Epoch: 2}},
@@ -89,7 +93,8 @@ func FuzzRestore(f *testing.F) {
 			m := New()
 			before := m.View()
 			err := m.Restore(bytes.NewReader(snapshot))
-			if index, _, checked := CheckSnapshot(bytes.NewReader(snapshot)); (checked == nil) != (err == nil) || index != m.View().Index() {
+			index, _, checked := CheckSnapshot(bytes.NewReader(snapshot))
+			if (checked == nil) != (err == nil) || index != m.View().Index() {
 				t.Fatalf("the check says index %d, %v; Restore says %v", index, checked, err)
 			}
 			switch {

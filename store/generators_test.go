@@ -18,20 +18,33 @@ func pick[T any](t *rapid.T, label string, values ...T) T {
 
 // topics are kinds of commands that belong together.
 var topics = [][]CommandKind{
-	{CommandPrepare, CommandPut, CommandFinish, CommandCommit, CommandDelete, CommandIncrement, CommandSetExpiry, CommandDeletePrefix},
-	{CommandCommit, CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget},
+	{
+		CommandPrepare, CommandPut, CommandFinish, CommandCommit, CommandDelete, CommandIncrement, CommandSetExpiry,
+		CommandDeletePrefix,
+	},
+	{
+		CommandCommit, CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish,
+		CommandFinish, CommandForget,
+	},
 	{CommandPut, CommandIncrement, CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry},
 	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
-	{CommandPlanSplit, CommandPlanAutomaticSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
-	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandCancelDrain, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
+	{
+		CommandPlanSplit, CommandPlanAutomaticSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit,
+		CommandRegisterShard,
+	},
+	{
+		CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandCancelDrain,
+		CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken,
+	},
 	{CommandInitSettings, CommandChangeSettings, CommandRegisterReadReplicas, CommandPlanAutomaticSplit},
 }
 
 // The exported generators are for package store_test.
 var (
 	genKey = rapid.Custom(func(t *rapid.T) []byte {
-		return fmt.Appendf(nil, "%s%d%c", pick(t, "prefix", "", "k"), rapid.IntRange(0, 9).Draw(t, "n"), pick(t, "last", 'a', 'a', 'b', 'c', 0, 0xff))
+		return fmt.Appendf(nil, "%s%d%c",
+			pick(t, "prefix", "", "k"), rapid.IntRange(0, 9).Draw(t, "n"), pick(t, "last", 'a', 'a', 'b', 'c', 0, 0xff))
 	})
 	genCommand  = commandsOf(slices.Concat(topics...), genKey)
 	GenIdentity = rapid.SampledFrom([]Identity{
@@ -44,8 +57,17 @@ var (
 		{Cluster: "c", ShardCount: 3, Shard: 3, SlotFunction: LastByte},
 	})
 	GenBuckets = rapid.SampledFrom([]BucketSet{
-		WholeSlots('a'), WholeSlots('b', 0), WholeSlots('a', 'b', 'c'), WholeSlots('c', 'f', 'i'), WholeSlots(1, 4), "", AllBuckets(),
-		bucketRange('a', 0, 127), bucketRange('a', 128, 191).Union(bucketRange('b', 64, 255)), bucketRange('a', 192, 255).Union(WholeSlots('c')), bucketRange('a', 0, 60).Union(bucketRange(0xff, 0, 127)),
+		WholeSlots('a'),
+		WholeSlots('b', 0),
+		WholeSlots('a', 'b', 'c'),
+		WholeSlots('c', 'f', 'i'),
+		WholeSlots(1, 4),
+		"",
+		AllBuckets(),
+		bucketRange('a', 0, 127),
+		bucketRange('a', 128, 191).Union(bucketRange('b', 64, 255)),
+		bucketRange('a', 192, 255).Union(WholeSlots('c')),
+		bucketRange('a', 0, 60).Union(bucketRange(0xff, 0, 127)),
 	})
 )
 
@@ -71,7 +93,11 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 			c.Key, c.Transaction = keys.Draw(t, "primary"), drawTransaction(t, c.Kind, keys)
 			c.IdempotencyKey = drawIdempotencyKey(t)
 		case CommandDeletePrefix:
-			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Buckets: GenBuckets.Draw(t, "slots")}
+			c.Deletion = &PrefixDeletion{
+				Prefix:  pick(t, "prefix", "", "k", "k1"),
+				Above:   pick(t, "above", "", string(keys.Draw(t, "key"))),
+				Buckets: GenBuckets.Draw(t, "slots"),
+			}
 		default:
 			drawAdministration(t, &c)
 		}
@@ -93,7 +119,8 @@ func drawOperation(t *rapid.T, kind CommandKind, key []byte) Command {
 		c.Value = []byte(pick(t, "value", "", "1", "2", "9223372036854775807", strings.Repeat("long", 30)))
 	case CommandIncrement:
 		c.Step = pick[int64](t, "step", 1, 1, 5, -1, 0, math.MinInt64, math.MaxInt64)
-		c.Bounds = pick(t, "bounds", nil, nil, &Bounds{0, math.MaxInt64}, &Bounds{math.MinInt64, 1}, &Bounds{1, 2}, &Bounds{})
+		c.Bounds = pick(t, "bounds", nil, nil, &Bounds{0, math.MaxInt64}, &Bounds{math.MinInt64, 1},
+			&Bounds{1, 2}, &Bounds{})
 	}
 	switch pick(t, "expiry", "none", "time to live", "deadline") {
 	case "time to live":
@@ -106,7 +133,8 @@ func drawOperation(t *rapid.T, kind CommandKind, key []byte) Command {
 
 func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
 	c := drawOperation(t, kind, key)
-	if c.Condition = pick(t, "condition", Always, Always, Always, IfAbsent, IfPresent, IfRevision); c.Condition == IfRevision {
+	c.Condition = pick(t, "condition", Always, Always, Always, IfAbsent, IfPresent, IfRevision)
+	if c.Condition == IfRevision {
 		c.Revision = Revision(rapid.IntRange(0, 30).Draw(t, "revision"))
 	}
 	c.IdempotencyKey = drawIdempotencyKey(t)
@@ -120,9 +148,15 @@ func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
 }
 
 func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]) *Transaction {
-	o := &Transaction{ID: TransactionID{pick[byte](t, "id", 1, 2, 3)}, Decision: pick(t, "decision", ExecuteThen, ExecuteElse, Abort, Undecided)}
+	o := &Transaction{
+		ID:       TransactionID{pick[byte](t, "id", 1, 2, 3)},
+		Decision: pick(t, "decision", ExecuteThen, ExecuteElse, Abort, Undecided),
+	}
 	for range rapid.IntRange(0, 2).Draw(t, "comparisons") {
-		c := Comparison{Kind: pick(t, "kind", IsAbsent, IsPresent, HasValue, AtRevision, IsGreater, IsLess), Key: keys.Draw(t, "key")}
+		c := Comparison{
+			Kind: pick(t, "kind", IsAbsent, IsPresent, HasValue, AtRevision, IsGreater, IsLess),
+			Key:  keys.Draw(t, "key"),
+		}
 		switch c.Kind {
 		case HasValue:
 			c.Value = []byte(pick(t, "value", "", "1"))
@@ -134,13 +168,16 @@ func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]
 		o.Compare = append(o.Compare, c)
 	}
 	for _, list := range []*[]Command{&o.Then, &o.Else} {
-		for _, key := range rapid.SliceOfNDistinct(keys, 0, 3, func(key []byte) string { return string(key) }).Draw(t, "operations") {
-			*list = append(*list, drawOperation(t, pick(t, "kind", CommandPut, CommandIncrement, CommandGet, CommandDelete, CommandSetExpiry), key))
+		for _, key := range rapid.SliceOfNDistinct(keys, 0, 3, func(key []byte) string { return string(key) }).Draw(t,
+			"operations") {
+			*list = append(*list, drawOperation(t,
+				pick(t, "kind", CommandPut, CommandIncrement, CommandGet, CommandDelete, CommandSetExpiry), key))
 		}
 	}
 	o.Keys = append(o.Keys, rapid.SliceOfN(keys, 0, 4).Draw(t, "keys")...)
 	if kind == CommandCommit {
-		o.Deadline, o.ReadElsewhere = pick[uint64](t, "deadline", maxTime, maxTime, 1000, 0), pick[uint32](t, "read elsewhere", 0, MaxTransactionReads)
+		o.Deadline = pick[uint64](t, "deadline", maxTime, maxTime, 1000, 0)
+		o.ReadElsewhere = pick[uint32](t, "read elsewhere", 0, MaxTransactionReads)
 		o.FirstDeadlineElsewhere = pick[uint64](t, "first deadline elsewhere", 0, 0, 2000, 1000)
 	}
 	return o
@@ -152,7 +189,8 @@ func drawAdministration(t *rapid.T, c *Command) {
 	case CommandInit:
 		c.Identity = new(GenIdentity.Draw(t, "identity"))
 	case CommandRegisterShard, CommandRegisterReadReplicas:
-		c.Shard, c.Members = shard, pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
+		c.Shard = shard
+		c.Members = pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
 	case CommandPlanSplit:
 		c.Split = &Split{Parent: shard, Buckets: GenBuckets.Draw(t, "slots")}
 	case CommandPlanAutomaticSplit:
@@ -167,12 +205,27 @@ func drawAdministration(t *rapid.T, c *Command) {
 		c.Staying = pick(t, "staying", nil, nil, []string{"n1"}, []string{"n2"})
 		fallthrough
 	case CommandRegisterNode, CommandCancelDrain:
-		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining"), NonVoting: rapid.Bool().Draw(t, "non-voting")}
+		c.ClusterNode = &Node{
+			Name:      name,
+			Disk:      name + pick(t, "disk", "a", "b"),
+			Zone:      pick(t, "zone", "", "z"),
+			Draining:  rapid.Bool().Draw(t, "draining"),
+			NonVoting: rapid.Bool().Draw(t, "non-voting"),
+		}
 	case CommandChangeSettings, CommandInitSettings:
-		c.Settings = &SettingsChange{Replicas: pick(t, "replicas", nil, new(uint32(3)), new(uint32(5))), LeaderZone: pick(t, "zone", nil, new(""), new("z"))}
+		c.Settings = &SettingsChange{
+			Replicas:   pick(t, "replicas", nil, new(uint32(3)), new(uint32(5))),
+			LeaderZone: pick(t, "zone", nil, new(""), new("z")),
+		}
 		c.Settings.AutoSplit = pick(t, "auto split", nil, new(false), new(true))
 	case CommandCreateToken, CommandRevokeToken:
 		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenPermissions-17, MaxTokenPermissions-16))
-		c.Token = &Token{ID: pick(t, "id", "1", "2"), Name: name, Read: []string{prefix}, Write: []string{"w"}, Admin: rapid.Bool().Draw(t, "admin")}
+		c.Token = &Token{
+			ID:    pick(t, "id", "1", "2"),
+			Name:  name,
+			Read:  []string{prefix},
+			Write: []string{"w"},
+			Admin: rapid.Bool().Draw(t, "admin"),
+		}
 	}
 }

@@ -8,8 +8,12 @@ import (
 func TestRepeatsAreReplayed(t *testing.T) {
 	m := started(t, identity(LastByte))
 	commands := []Command{
-		put("a", "1").under("created"), put("a", "2").under("replaced"), put("a", "3").when(IfAbsent, 0).under("refused"),
-		del("x/a").under("not found"), put("b/a", "").under("other"), del("b/a").under("deleted"),
+		put("a", "1").under("created"),
+		put("a", "2").under("replaced"),
+		put("a", "3").when(IfAbsent, 0).under("refused"),
+		del("x/a").under("not found"),
+		put("b/a", "").under("other"),
+		del("b/a").under("deleted"),
 	}
 	first := do(t, m, 10_999, commands...)
 	codes := []Code{Created, Replaced, PreconditionFailed, NotFound, Created, Deleted}
@@ -31,7 +35,8 @@ func TestRepeatsAreReplayed(t *testing.T) {
 	}
 	row := m.View().IdempotencyRows("replaced")
 	first[1].Epoch = 0
-	if want := (IdempotencyRow{Slot: 'a', Result: first[1], Index: 2, Term: 1, Time: 10_000}); len(row) != 1 || row[0] != want {
+	want := (IdempotencyRow{Slot: 'a', Result: first[1], Index: 2, Term: 1, Time: 10_000})
+	if len(row) != 1 || row[0] != want {
 		t.Errorf("operation: %+v, want %+v", row, want)
 	}
 	if m.View().IdempotencyRows("never seen") != nil {
@@ -65,7 +70,8 @@ func TestIdempotencyKeyOfAnotherWriteIsRefused(t *testing.T) {
 func TestIdempotencyKeyRunsOncePerEntry(t *testing.T) {
 	m := started(t, identity(LastByte))
 	r := do(t, m, 1, put("a", "1").under("i"), put("a", "1").under("i"), put("a", "2").under("i"))
-	if r[0].Code != Created || r[1].Code != Created || !r[1].Replayed || r[1].ReplayIndex != 2 || r[2].Code != IdempotencyMismatch {
+	if r[0].Code != Created || r[1].Code != Created || !r[1].Replayed || r[1].ReplayIndex != 2 ||
+		r[2].Code != IdempotencyMismatch {
 		t.Errorf("%+v", r)
 	}
 	if m.View().SlotRevision('a') != 1 {
@@ -104,7 +110,9 @@ func TestSequencedWritesRunOnce(t *testing.T) {
 		}
 		m = restored(t, snapshotOf(t, m.View()))
 	}
-	if rows := m.View().IdempotencyRows("i"); len(rows) != 1 || rows[0].Number != MaxNumber || m.View().IdempotencyBytes() != IdempotencyRowBytes || m.View().SlotRevision('a') != 5 {
+	rows := m.View().IdempotencyRows("i")
+	if len(rows) != 1 || rows[0].Number != MaxNumber || m.View().IdempotencyBytes() != IdempotencyRowBytes ||
+		m.View().SlotRevision('a') != 5 {
 		t.Errorf("%+v, %d writes", rows, m.View().SlotRevision('a'))
 	}
 	do(t, m, 1, put("b", "").under("alone"))

@@ -74,7 +74,8 @@ func (o idempotencyRow) entry(inherited uint64) (index, term uint64) {
 
 // valid reports whether a row read from a snapshot could have been written by the state machine.
 func (o idempotencyRow) valid() bool {
-	known := o.code() >= Created && o.code() <= PreconditionFailed || o.code() >= Incremented && o.code() <= ExecutedElse || o.code() == ReadsTooMuch
+	known := (o.code() >= Created && o.code() <= PreconditionFailed) ||
+		(o.code() >= Incremented && o.code() <= ExecutedElse) || o.code() == ReadsTooMuch
 	return known && o.share() < Shares && (o.share() != sequenced || o.number() > 0)
 }
 

@@ -6,7 +6,7 @@ import "strconv"
 type Bounds struct{ Min, Max int64 }
 
 // allow reports whether sum is within the bounds, which may be nil.
-func (b *Bounds) allow(sum int64) bool { return b == nil || b.Min <= sum && sum <= b.Max }
+func (b *Bounds) allow(sum int64) bool { return b == nil || (b.Min <= sum && sum <= b.Max) }
 
 // numberIn returns the decimal number in a row. An absent row, nil, counts as 0.
 func numberIn(present row) (number int64, isNumber bool) {
@@ -24,7 +24,7 @@ func (c *Command) sum(present row) (int64, Code) {
 		return 0, NotANumber
 	}
 	sum := number + c.Step
-	if c.Step > 0 && sum < number || c.Step < 0 && sum > number || !c.Bounds.allow(sum) {
+	if (c.Step > 0 && sum < number) || (c.Step < 0 && sum > number) || !c.Bounds.allow(sum) {
 		return 0, OutOfRange
 	}
 	return sum, Incremented

@@ -199,7 +199,7 @@ func (v *View) Blocks(c *Command) (blocks bool) {
 	case c.Kind == CommandTransact || c.Kind == CommandPrepare || c.Kind == CommandCommit:
 		c.Transaction.keys(func(key []byte) {
 			id, locked := v.LockedBy(key)
-			blocks = blocks || locked && !c.owns(id)
+			blocks = blocks || (locked && !c.owns(id))
 		})
 	default:
 		blocks = isLocked(c.Key)
@@ -226,7 +226,13 @@ func (v *View) Decided() (found []DecidedTransaction) {
 	v.eachOf(func(s *slotContent) *rowTree { return &s.decisions }, func(r row) {
 		d, keys, _ := decodeDecision(r.value())
 		if len(keys) > 0 {
-			found = append(found, DecidedTransaction{ID: TransactionID(r.key()), Primary: keys[0], Decision: d, Keys: keys, Since: r.modified()})
+			found = append(found, DecidedTransaction{
+				ID:       TransactionID(r.key()),
+				Primary:  keys[0],
+				Decision: d,
+				Keys:     keys,
+				Since:    r.modified(),
+			})
 		}
 	})
 	return found
@@ -235,7 +241,10 @@ func (v *View) Decided() (found []DecidedTransaction) {
 func (v *View) eachOf(tree func(*slotContent) *rowTree, f func(row)) {
 	for s := range SlotCount {
 		if t := tree(v.slot(Slot(s))); t.Len() > 0 {
-			t.scan(func(r row) bool { f(r); return true })
+			t.scan(func(r row) bool {
+				f(r)
+				return true
+			})
 		}
 	}
 }

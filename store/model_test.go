@@ -23,10 +23,21 @@ func TestMachineAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &modelTest{model: model.New(), commands: store.DrawCommands(t)}
 		r.use(t, store.New())
-		r.applyCommands(t, r.commands.Draw(t, "before init"), store.Command{Kind: store.CommandInit, Identity: new(store.GenIdentity.Draw(t, "identity"))})
+		r.applyCommands(t, r.commands.Draw(t, "before init"), store.Command{
+			Kind:     store.CommandInit,
+			Identity: new(store.GenIdentity.Draw(t, "identity")),
+		})
 		t.Repeat(map[string]func(*rapid.T){
-			"apply": r.apply, "apply more": r.apply, "retry": r.retry, "old entries": r.oldEntries, "entry of Raft": r.entryOfRaft,
-			"restart": r.restart, "hold": r.hold, "split": r.split, "prepare a split": r.prepareSplit, "": r.check,
+			"apply":           r.apply,
+			"apply more":      r.apply,
+			"retry":           r.retry,
+			"old entries":     r.oldEntries,
+			"entry of Raft":   r.entryOfRaft,
+			"restart":         r.restart,
+			"hold":            r.hold,
+			"split":           r.split,
+			"prepare a split": r.prepareSplit,
+			"":                r.check,
 		})
 	})
 }
@@ -80,11 +91,20 @@ func (r *modelTest) retry(t *rapid.T) {
 func (r *modelTest) applyCommands(t *rapid.T, commands ...store.Command) {
 	pick := func(label string, values ...uint64) uint64 { return rapid.SampledFrom(values).Draw(t, label) }
 	before := r.machine.View()
-	step := commitlog.Step{Index: before.Index() + pick("gap", 1, 2), Term: max(1, before.Term()+pick("new term", 0, 0, 1))}
-	reading := before.Elapsed() - before.ElapsedBeforeTerm() + pick("passed", 0, 1, 1000, 10_000, store.IdempotencyFloor, store.IdempotencyLifetime-1, store.IdempotencyLifetime)
+	step := commitlog.Step{
+		Index: before.Index() + pick("gap", 1, 2),
+		Term:  max(1, before.Term()+pick("new term", 0, 0, 1)),
+	}
+	reading := before.Elapsed() - before.ElapsedBeforeTerm() + pick("passed", 0, 1, 1000, 10_000,
+		store.IdempotencyFloor, store.IdempotencyLifetime-1, store.IdempotencyLifetime)
 	step.Entry = store.Entry{
-		Commands: commands, Time: pick("wall clock", 0, 1000, 1999, 2000, 3000, math.MaxUint64), ExpiryLimit: pick("expiry limit", 1, 0, 2, math.MaxUint64),
-		Stopwatch: store.Reading{Term: step.Term - pick("old stopwatch", 0, 0, 1), Elapsed: reading - min(reading, pick("out of order", 0, 0, 5))},
+		Commands:    commands,
+		Time:        pick("wall clock", 0, 1000, 1999, 2000, 3000, math.MaxUint64),
+		ExpiryLimit: pick("expiry limit", 1, 0, 2, math.MaxUint64),
+		Stopwatch: store.Reading{
+			Term:    step.Term - pick("old stopwatch", 0, 0, 1),
+			Elapsed: reading - min(reading, pick("out of order", 0, 0, 5)),
+		},
 	}
 	encoded := store.AppendEntry(nil, step.Entry) // the model gets the original, which tests the codec
 	step.Effects = r.model.Apply(step.Index, step.Term, step.Entry)
@@ -161,7 +181,10 @@ func (r *modelTest) drawBuckets(t *rapid.T) store.BucketSet {
 // split tries to hand over some places. The test goes on with either shard.
 func (r *modelTest) split(t *rapid.T) {
 	shard := wire.Shard(10 + len(r.log))
-	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Buckets: r.drawBuckets(t)}})
+	r.applyCommands(t, store.Command{
+		Kind:  store.CommandSplit,
+		Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Buckets: r.drawBuckets(t)},
+	})
 	if child, isMade := r.model.SplitSnapshots[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
 		splitSnapshots := r.machine.View().SplitSnapshots()
 		r.use(t, store.NewFromSplitSnapshot(splitSnapshots[len(splitSnapshots)-1]))
@@ -196,13 +219,16 @@ func (r *modelTest) check(t *rapid.T) {
 
 // checkChanges compares what a watcher of some places gets with the changes of the model.
 func (h *held) checkChanges(t *rapid.T, got []*store.Change, buckets store.BucketSet) {
-	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool { return !buckets.Has(store.BucketOf([]byte(c.Key))) })
+	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool {
+		return !buckets.Has(store.BucketOf([]byte(c.Key)))
+	})
 	if len(got) != len(want) {
 		t.Fatalf("%d changes, want %+v", len(got), want)
 	}
 	rows := maps.Clone(h.model.Rows)
 	for i, c := range want {
-		if before, _ := got[i].Before(); string(got[i].Key()) != c.Key || got[i].Revision != c.Revision || !reflect.DeepEqual(before, rows[c.Key]) {
+		before, _ := got[i].Before()
+		if string(got[i].Key()) != c.Key || got[i].Revision != c.Revision || !reflect.DeepEqual(before, rows[c.Key]) {
 			t.Fatalf("change %d is %+v, want %+v after %+v", i, got[i], c, rows[c.Key])
 		}
 		rows[c.Key] = c.Row

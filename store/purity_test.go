@@ -15,9 +15,24 @@ import (
 // allowedImports are the packages that the state machine may use: no clock, no random numbers, no
 // network, no files, no locks.
 var allowedImports = map[string]bool{
-	"bufio": true, "bytes": true, "cmp": true, "crypto/sha256": true, "encoding/binary": true, "encoding/hex": true,
-	"errors": true, "fmt": true, "hash": true, "hash/crc32": true, "io": true, "math": true, "math/bits": true, "slices": true, "strconv": true, "strings": true,
-	"sync/atomic": true, "github.com/zeebo/xxh3": true,
+	"bufio":                                true,
+	"bytes":                                true,
+	"cmp":                                  true,
+	"crypto/sha256":                        true,
+	"encoding/binary":                      true,
+	"encoding/hex":                         true,
+	"errors":                               true,
+	"fmt":                                  true,
+	"hash":                                 true,
+	"hash/crc32":                           true,
+	"io":                                   true,
+	"math":                                 true,
+	"math/bits":                            true,
+	"slices":                               true,
+	"strconv":                              true,
+	"strings":                              true,
+	"sync/atomic":                          true,
+	"github.com/zeebo/xxh3":                true,
 	"github.com/kvorum/kvorum/client/wire": true, // only for the type Shard
 }
 
@@ -34,15 +49,16 @@ func TestSourceIsDeterministic(t *testing.T) {
 
 func TestImpureCodeIsFound(t *testing.T) {
 	tests := map[string]string{
-		"import":         `package p; import "time"; func f() { time.Now() }`,
-		"import random":  `package p; import _ "math/rand/v2"`,
-		"go":             `package p; func f() { go f() }`,
-		"select":         `package p; func f() { select {} }`,
-		"channel":        `package p; func f(c chan int) { c <- 1 }`,
-		"map order":      `package p; func f(m map[int]int) (n int) { for k := range m { n = k }; return n }`,
-		"named map":      `package p; type t map[int]int; func f(m t) (n int) { for k := range m { n = k }; return n }`,
-		"map in a field": `package p; type t struct { m map[int]int }; func f(v t) (n int) { for k := range v.m { n = k }; return n }`,
-		"variable":       `package p; var n int`,
+		"import":        `package p; import "time"; func f() { time.Now() }`,
+		"import random": `package p; import _ "math/rand/v2"`,
+		"go":            `package p; func f() { go f() }`,
+		"select":        `package p; func f() { select {} }`,
+		"channel":       `package p; func f(c chan int) { c <- 1 }`,
+		"map order":     `package p; func f(m map[int]int) (n int) { for k := range m { n = k }; return n }`,
+		"named map":     `package p; type t map[int]int; func f(m t) (n int) { for k := range m { n = k }; return n }`,
+		"map in a field": `package p; type t struct { m map[int]int }; func f(v t) (n int) { for k := range v.m { n ` +
+			`= k }; return n }`,
+		"variable": `package p; var n int`,
 	}
 	for name, source := range tests {
 		set := token.NewFileSet()

@@ -75,7 +75,8 @@ func (r *removals) add(key []byte, revision Revision) {
 func (r *removals) mayHave(keys Keys, after Revision) bool {
 	start := cutKey(keys.Start)
 	return slices.ContainsFunc(r.ranges, func(removed removedRange) bool {
-		overlaps := removed.first <= start && start <= removed.last || keys.IsPrefix && strings.HasPrefix(removed.first, start)
+		overlaps := (removed.first <= start && start <= removed.last) ||
+			(keys.IsPrefix && strings.HasPrefix(removed.first, start))
 		return overlaps && removed.revision > after
 	})
 }

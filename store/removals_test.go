@@ -17,7 +17,8 @@ func isSkipped(v *View, after Revision, keys Keys) bool {
 
 func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 	m := started(t, identity(LastByte))
-	do(t, m, 1, put("quiet:1a", "x"), put("quiet:2a", "x"), del("quiet:2a"), put("stored:a", "x"), put("removed:a", "x"), put("session:5-a", "x"))
+	do(t, m, 1, put("quiet:1a", "x"), put("quiet:2a", "x"), del("quiet:2a"), put("stored:a", "x"),
+		put("removed:a", "x"), put("session:5-a", "x"))
 	position := m.View().Revision()
 	do(t, m, 1, put("stored:a", "y"), del("removed:a"), put("brief:a", "x"), del("brief:a"))
 	for i := range 2000 {
@@ -28,11 +29,25 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 	do(t, m, 1, splitting(7, 2, 'a'))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0]).View()
 	for start, want := range map[string]bool{
-		"quiet:": true, "quiet:1a": true, "quiet:2a": true, "settings:": true, "session:5-a": true,
-		"stored:": false, "stored:a": false, "removed:": false, "removed:a": false, "brief:": false, "brief:a": false, "session:": false,
+		"quiet:":      true,
+		"quiet:1a":    true,
+		"quiet:2a":    true,
+		"settings:":   true,
+		"session:5-a": true,
+		"stored:":     false,
+		"stored:a":    false,
+		"removed:":    false,
+		"removed:a":   false,
+		"brief:":      false,
+		"brief:a":     false,
+		"session:":    false,
 	} {
 		keys := Keys{Start: []byte(start), IsPrefix: strings.HasSuffix(start, ":")}
-		for name, v := range map[string]*View{"at first": whole, "after a split": child, "after a snapshot": fromSnapshot} {
+		for name, v := range map[string]*View{
+			"at first":         whole,
+			"after a split":    child,
+			"after a snapshot": fromSnapshot,
+		} {
 			if isSkipped(v, position, keys) != want {
 				t.Errorf("%s %s: want skipped %t", start, name, want)
 			}

@@ -9,7 +9,13 @@ func TestRestoreKeepsRevisions(t *testing.T) {
 	m := New()
 	id := identity(LastByte)
 	row := func(key, value string, revision Revision) Command {
-		return Command{Kind: CommandRestore, Key: []byte(key), Value: []byte(value), Revision: revision, BaseRevision: at}
+		return Command{
+			Kind:         CommandRestore,
+			Key:          []byte(key),
+			Value:        []byte(value),
+			Revision:     revision,
+			BaseRevision: at,
+		}
 	}
 	put := func(key string) Command { return Command{Kind: CommandPut, Key: []byte(key), Value: []byte("new")} }
 	remove := func(key string) Command { return Command{Kind: CommandDelete, Key: []byte(key)} }
@@ -36,7 +42,8 @@ func TestRestoreKeepsRevisions(t *testing.T) {
 		{put("f"), Replaced, at + 4},
 		{row("g", "old", 6), RestoreConflict, 0},
 		{remove("f"), Deleted, at + 5},
-		{Command{Kind: CommandPrepareRestore, BaseRevision: at + RestoreStep}, RestoreConflict, 0}, // also if it is empty again
+		// also if it is empty again
+		{Command{Kind: CommandPrepareRestore, BaseRevision: at + RestoreStep}, RestoreConflict, 0},
 	} {
 		got := mustApply(t, m, Entry{Commands: []Command{step.command}})[0]
 		if got.Code != step.code || got.Revision != step.revision {

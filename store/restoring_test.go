@@ -36,9 +36,12 @@ func TestRestoringReportsTheSize(t *testing.T) {
 				t.Fatalf("%s: it went from %d back to %d bytes", name, r.noted[i], n)
 			}
 		}
-		first, last, whole := r.noted[0], r.noted[len(r.noted)-1], source.View().Bytes()+source.View().SplitSnapshotBytes()
+		first := r.noted[0]
+		last := r.noted[len(r.noted)-1]
+		whole := source.View().Bytes() + source.View().SplitSnapshotBytes()
 		if first != 0 || last < whole/2 || (name == "restored" && last != whole) || m.Restoring() != 0 {
-			t.Errorf("%s: %d bytes at first, %d at last, %d afterwards; the state has %d", name, first, last, m.Restoring(), whole)
+			t.Errorf("%s: %d bytes at first, %d at last, %d afterwards; the state has %d",
+				name, first, last, m.Restoring(), whole)
 		}
 	}
 }
@@ -57,7 +60,10 @@ func TestKeptByCountsReplacedRows(t *testing.T) {
 		t.Helper()
 		apply(Command{Kind: CommandPut, Key: []byte(key), Value: make([]byte, size)})
 	}
-	apply(Command{Kind: CommandInit, Identity: &Identity{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 1 << 20}})
+	apply(Command{
+		Kind:     CommandInit,
+		Identity: &Identity{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
+	})
 	put("a", 1000)
 	put("b", 1000)
 	old := m.View()

@@ -87,7 +87,10 @@ func (f *frameWriter) revisions(r *revisions) {
 }
 
 func readRevisions(c *cursor) revisions {
-	r := revisions{revision: Revision(c.uvarint()), restore: restoreState{from: Revision(c.uvarint()), isOpen: c.flag()}}
+	r := revisions{
+		revision: Revision(c.uvarint()),
+		restore:  restoreState{from: Revision(c.uvarint()), isOpen: c.flag()},
+	}
 	for range c.count(2) {
 		r.ancestors = append(r.ancestors, ShardRevision{wire.Shard(c.uvarint32()), Revision(c.uvarint())})
 	}

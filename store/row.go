@@ -117,7 +117,14 @@ func (r row) expires() uint64 {
 
 func (r row) public() Row {
 	expires, deadline := splitExpiry(r.expires())
-	return Row{Value: r.value(), Revision: r.revision(), Created: r.created(), Modified: r.modified(), Expires: expires, Deadline: deadline}
+	return Row{
+		Value:    r.value(),
+		Revision: r.revision(),
+		Created:  r.created(),
+		Modified: r.modified(),
+		Expires:  expires,
+		Deadline: deadline,
+	}
 }
 
 func rowBytes(r row) uint64 {
@@ -148,5 +155,10 @@ func (s *slotContent) unused() bool {
 }
 
 func (s *slotContent) totals() totals {
-	return totals{keys: uint64(s.rows.Len()), dataBytes: s.dataBytes, idempotencyRows: uint64(s.idempotencyRows.Len()), locks: uint64(s.locks.Len())}
+	return totals{
+		keys:            uint64(s.rows.Len()),
+		dataBytes:       s.dataBytes,
+		idempotencyRows: uint64(s.idempotencyRows.Len()),
+		locks:           uint64(s.locks.Len()),
+	}
 }

@@ -69,7 +69,9 @@ func (n *rowNode) find(key []byte) int {
 // search returns the index that the row of key has in a leaf, or would have.
 func (n *rowNode) search(key []byte) int {
 	n.prefetch()
-	i, _ := slices.BinarySearchFunc(n.rows[:n.count], key, func(r row, key []byte) int { return bytes.Compare(r.key(), key) })
+	i, _ := slices.BinarySearchFunc(n.rows[:n.count], key, func(r row, key []byte) int {
+		return bytes.Compare(r.key(), key)
+	})
 	return i
 }
 

@@ -16,7 +16,7 @@ func compareTrees(before, after *rowTree, changed func(r row, isNew bool)) {
 			old.open()
 		case b.height > 0:
 			now.open()
-		case b.row == nil || a.row != nil && bytes.Compare(a.row.key(), b.row.key()) <= 0:
+		case b.row == nil || (a.row != nil && bytes.Compare(a.row.key(), b.row.key()) <= 0):
 			changed(a.row, false)
 			old.drop()
 		default:
@@ -47,7 +47,7 @@ type subtree struct {
 }
 
 func (s subtree) isSame(other subtree) bool {
-	return s.node != nil && s.node == other.node || s.row != nil && other.row != nil && &s.row[0] == &other.row[0]
+	return (s.node != nil && s.node == other.node) || (s.row != nil && other.row != nil && &s.row[0] == &other.row[0])
 }
 
 func frontierOf(t *rowTree) frontier {

@@ -111,7 +111,7 @@ func (t *rowTree) scan(fn func(row) bool) {
 
 // count returns the number of rows in a range.
 func (t *rowTree) count(keys KeyRange) int {
-	if t.root == nil || len(keys.start) == 0 && keys.end == nil {
+	if t.root == nil || (len(keys.start) == 0 && keys.end == nil) {
 		return t.Len()
 	}
 	return t.root.countRows(keys)

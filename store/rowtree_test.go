@@ -73,7 +73,8 @@ func checkTree(t testingT, tree *rowTree, model map[string]Revision) {
 	keys := slices.Sorted(maps.Keys(model))
 	i := 0
 	tree.scan(func(r row) bool {
-		if i == len(keys) || string(r.key()) != keys[i] || r.revision() != model[keys[i]] || string(r.value()) != "value" {
+		if i == len(keys) || string(r.key()) != keys[i] || r.revision() != model[keys[i]] ||
+			string(r.value()) != "value" {
 			t.Fatalf("row %d is %q, revision %d", i, r.key(), r.revision())
 		}
 		i++
@@ -145,13 +146,17 @@ func TestRowTreeAgainstModel(t *testing.T) {
 			}
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"put":      func(t *rapid.T) { r.put(t, genTreeKey.Draw(t, "key")) },
-			"delete":   func(t *rapid.T) { r.delete(t, genTreeKey.Draw(t, "key")) },
-			"puts":     run(r.put),
-			"deletes":  run(r.delete),
-			"view":     func(*rapid.T) { r.view() },
-			"new life": func(t *rapid.T) { r.tree = rowTree{}; r.model = map[string]Revision{}; r.views = nil },
-			"":         func(t *rapid.T) { r.check(t) },
+			"put":     func(t *rapid.T) { r.put(t, genTreeKey.Draw(t, "key")) },
+			"delete":  func(t *rapid.T) { r.delete(t, genTreeKey.Draw(t, "key")) },
+			"puts":    run(r.put),
+			"deletes": run(r.delete),
+			"view":    func(*rapid.T) { r.view() },
+			"new life": func(t *rapid.T) {
+				r.tree = rowTree{}
+				r.model = map[string]Revision{}
+				r.views = nil
+			},
+			"": func(t *rapid.T) { r.check(t) },
 		})
 	})
 }

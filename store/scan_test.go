@@ -13,7 +13,7 @@ import (
 func filtered(keys []string, s Selection) (found []string, count uint64) {
 	for _, key := range keys {
 		rest, has := strings.CutPrefix(key, string(s.Prefix))
-		if !has || key < string(s.Start) || len(s.End) > 0 && key >= string(s.End) {
+		if !has || key < string(s.Start) || (len(s.End) > 0 && key >= string(s.End)) {
 			continue
 		}
 		if _, after, has := strings.Cut(rest, string(s.Delimiter)); has && len(s.Delimiter) > 0 {
@@ -47,8 +47,13 @@ func TestScanAgainstFilter(t *testing.T) {
 		}
 		do(t, m, 1, commands...)
 		for range 20 {
-			s := Selection{Prefix: text(0, 1).Draw(t, "prefix"), Start: text(0, 5).Draw(t, "start"), End: text(0, 5).Draw(t, "end"),
-				Delimiter: text(0, 2).Draw(t, "delimiter"), Reverse: rapid.Bool().Draw(t, "reverse")}
+			s := Selection{
+				Prefix:    text(0, 1).Draw(t, "prefix"),
+				Start:     text(0, 5).Draw(t, "start"),
+				End:       text(0, 5).Draw(t, "end"),
+				Delimiter: text(0, 2).Draw(t, "delimiter"),
+				Reverse:   rapid.Bool().Draw(t, "reverse"),
+			}
 			want, count := filtered(keys, s)
 			if got := m.View().Count(s.Range()); got != count {
 				t.Fatalf("%+v: counted %d, want %d", s, got, count)
@@ -79,7 +84,10 @@ func TestHiddenRowsAreNotListedAndHaveChanged(t *testing.T) {
 	before := m.View().Revision()
 	do(t, m, 200)
 	v, got := m.View(), ""
-	v.Scan(Selection{Delimiter: []byte("/")}, func(key []byte, _ Row) bool { got += string(key); return true })
+	v.Scan(Selection{Delimiter: []byte("/")}, func(key []byte, _ Row) bool {
+		got += string(key)
+		return true
+	})
 	if count := v.Count(KeyRange{start: []byte("c")}); v.Keys() != 3 || got != "c/" || count != 1 {
 		t.Errorf("%d rows, listed as %q; counted %d", v.Keys(), got, count)
 	}

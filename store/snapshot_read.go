@@ -117,7 +117,12 @@ func (b *builder) readHeader() error {
 			*members = append(*members, c.string())
 		}
 	}
-	b.header.totals = totals{keys: c.uvarint(), dataBytes: c.uvarint(), idempotencyRows: c.uvarint(), locks: c.uvarint()}
+	b.header.totals = totals{
+		keys:            c.uvarint(),
+		dataBytes:       c.uvarint(),
+		idempotencyRows: c.uvarint(),
+		locks:           c.uvarint(),
+	}
 	b.header.digest, b.header.slots, b.header.splitSnapshots = c.sum(), c.uvarint(), c.uvarint()
 	if st.hiddenUpTo = c.uvarint(); st.hiddenUpTo > maxTime {
 		c.fail()
@@ -188,7 +193,9 @@ func (b *builder) slot(last int) (Slot, error) {
 	if err := b.fill(frameRows, rows, func(c *cursor) bool { return b.row(c, number, s) }); err != nil {
 		return 0, err
 	}
-	if err := b.fill(frameIdempotencyRows, idempotencyRows, func(c *cursor) bool { return b.idempotencyRow(c, number, s) }); err != nil {
+	if err := b.fill(frameIdempotencyRows, idempotencyRows, func(c *cursor) bool {
+		return b.idempotencyRow(c, number, s)
+	}); err != nil {
 		return 0, err
 	}
 	if err := b.fill(frameLocks, locks, func(c *cursor) bool { return b.lock(c, number, s) }); err != nil {
@@ -252,7 +259,8 @@ func (b *builder) transactionRow(c *cursor, kind byte, tree *rowTree) row {
 	key, value := c.bytes(), c.bytes()
 	revision, created, since, expires := c.uvarint(), c.uvarint(), c.uvarint(), c.uvarint()
 	last := tree.last()
-	if c.err != nil || revision+created+expires > 0 || since > b.state.time || last != nil && bytes.Compare(key, last.key()) <= 0 {
+	if c.err != nil || revision+created+expires > 0 || since > b.state.time ||
+		(last != nil && bytes.Compare(key, last.key()) <= 0) {
 		return nil
 	}
 	return newRowOf(kind, key, value, 0, 0, since, 0) // copies key and value out of the frame's buffer (S2)

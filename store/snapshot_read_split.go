@@ -50,5 +50,6 @@ func (b *builder) fits(child *builder) bool {
 	if n := len(b.state.splitSnapshots); n > 0 && identity.Shard <= b.state.splitSnapshots[n-1].NewShard {
 		return false
 	}
-	return *st.identity == identity && uint32(identity.Shard) >= identity.ShardCount && st.position == position{index: 1, term: 1, time: st.time}
+	return *st.identity == identity && uint32(identity.Shard) >= identity.ShardCount &&
+		st.position == position{index: 1, term: 1, time: st.time}
 }

@@ -31,9 +31,15 @@ func varied(tb testingT, large bool) *StateMachine {
 	m := started(tb, variedIdentity())
 	m.state.ownership = newOwnership(m.View().Buckets().Union(WholeSlots('b', 'c', 'd', 'e', 'f', 'z')), 1, nil)
 	configure(m, "n1", "n2", "n3")
-	do(tb, m, 1000, Command{Kind: CommandRegisterShard, Shard: 1, Members: []Member{{"n", "p:1", "a:1"}, {"o", "p:2", "a:2"}}},
-		put("b", "").under("i1"), put("xb", "value"), put("b", "two").under("i2"), del("absent b").under("i3"), put("\x00", "\x00"))
-	do(tb, m, 1001, del("xb"), put("f", strings.Repeat("f", 200)), put("c", "moves").under("i1"), put("xc", "").under("i2"), del("xc"))
+	do(tb, m, 1000, Command{
+		Kind:    CommandRegisterShard,
+		Shard:   1,
+		Members: []Member{{"n", "p:1", "a:1"}, {"o", "p:2", "a:2"}},
+	},
+		put("b", "").under("i1"), put("xb", "value"), put("b", "two").under("i2"), del("absent b").under("i3"),
+		put("\x00", "\x00"))
+	do(tb, m, 1001, del("xb"), put("f", strings.Repeat("f", 200)), put("c", "moves").under("i1"),
+		put("xc", "").under("i2"), del("xc"))
 	do(tb, m, 1002, splitting(65, 2, 'c', 'd'), dividing(64, 3, WholeSlots(64).Union(bucketRange('f', 0, 9))),
 		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 0, Buckets: WholeSlots(0, 64)}},
 		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 1, Buckets: WholeSlots(1)}},
@@ -41,7 +47,8 @@ func varied(tb testingT, large bool) *StateMachine {
 	if large {
 		var commands []Command
 		for i := range 3000 {
-			commands = append(commands, put(fmt.Sprintf("%04dz", i), strings.Repeat("x", i%100)).under(fmt.Sprint("k", i)))
+			commands = append(commands,
+				put(fmt.Sprintf("%04dz", i), strings.Repeat("x", i%100)).under(fmt.Sprint("k", i)))
 		}
 		do(tb, m, 1002, append(commands, put("bigz", strings.Repeat("big", 1<<20)))...)
 	}
@@ -66,7 +73,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 				t.Error("S4: restore and write do not give the same bytes")
 			}
 			v, w := m.View(), again.View()
-			if v.Digest() != w.Digest() || v.Bytes() != w.Bytes() || v.Keys() != w.Keys() || v.Index() != w.Index() || v.Elapsed() != w.Elapsed() {
+			if v.Digest() != w.Digest() || v.Bytes() != w.Bytes() || v.Keys() != w.Keys() || v.Index() != w.Index() ||
+				v.Elapsed() != w.Elapsed() {
 				t.Errorf("restored %+v, was %+v", w.totals, v.totals)
 			}
 			for s := range SlotCount {
@@ -75,7 +83,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 				}
 			}
 			// Both must continue in the same way.
-			r, q := do(t, m, 1e9, put("e", "1").under("i9"), del("f")), do(t, again, 1e9, put("e", "1").under("i9"), del("f"))
+			r := do(t, m, 1e9, put("e", "1").under("i9"), del("f"))
+			q := do(t, again, 1e9, put("e", "1").under("i9"), del("f"))
 			if fmt.Sprint(r) != fmt.Sprint(q) || !bytes.Equal(snapshotOf(t, m.View()), snapshotOf(t, again.View())) {
 				t.Error("the restored machine goes on differently")
 			}
@@ -126,25 +135,40 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		"row newer than slot":   func(m *StateMachine) { forgeRow(m, "xb", 9, 1) },
 		"slot newer than shard": func(m *StateMachine) { m.state.revision = 1 },
 		"row of a bucket that is gone": func(m *StateMachine) {
-			m.state.ownership = m.state.ownership.after(handover{70, BucketRange(BucketOf([]byte("b")), BucketOf([]byte("b")))})
+			m.state.ownership = m.state.ownership.after(handover{
+				70, BucketRange(BucketOf([]byte("b")), BucketOf([]byte("b"))),
+			})
 		},
-		"row with no revision":            func(m *StateMachine) { forgeRow(m, "xb", 0, 0) },
-		"created after written":           func(m *StateMachine) { forgeRow(m, "xb", 1, 2) },
-		"row not in the digest":           func(m *StateMachine) { addRow(m, "xb", 1, 1) },
-		"digest of a slot":                func(m *StateMachine) { m.state.slots['b'].digest.low++ },
-		"keys":                            func(m *StateMachine) { m.state.keys++ },
-		"data bytes":                      func(m *StateMachine) { m.state.dataBytes++ },
-		"idempotency rows":                func(m *StateMachine) { m.state.idempotencyRows-- },
-		"owned by two":                    func(m *StateMachine) { m.state.ownership.handovers[1].Buckets = WholeSlots('b') },
+		"row with no revision":  func(m *StateMachine) { forgeRow(m, "xb", 0, 0) },
+		"created after written": func(m *StateMachine) { forgeRow(m, "xb", 1, 2) },
+		"row not in the digest": func(m *StateMachine) { addRow(m, "xb", 1, 1) },
+		"digest of a slot":      func(m *StateMachine) { m.state.slots['b'].digest.low++ },
+		"keys":                  func(m *StateMachine) { m.state.keys++ },
+		"data bytes":            func(m *StateMachine) { m.state.dataBytes++ },
+		"idempotency rows":      func(m *StateMachine) { m.state.idempotencyRows-- },
+		"owned by two": func(m *StateMachine) {
+			m.state.ownership.handovers[1].Buckets = WholeSlots('b')
+		},
 		"handed to nobody":                func(m *StateMachine) { m.state.ownership.handovers[0].NewShard = 0 },
 		"split snapshot of another shard": func(m *StateMachine) { m.state.ownership.handovers[0].NewShard = 66 },
 		"split snapshots out of order":    func(m *StateMachine) { slices.Reverse(m.state.splitSnapshots) },
-		"split snapshot twice":            func(m *StateMachine) { m.state.splitSnapshots[0] = m.state.splitSnapshots[1] },
-		"rows in a moved slot":            func(m *StateMachine) { m.state.slots['c'].revision = 1 },
-		"split snapshot of another cluster": func(m *StateMachine) {
-			m.state.splitSnapshots[0].view.identity = &Identity{Cluster: "other", Shard: 64, ShardCount: 64, SlotFunction: LastByte}
+		"split snapshot twice": func(m *StateMachine) {
+			m.state.splitSnapshots[0] = m.state.splitSnapshots[1]
 		},
-		"no identity": func(m *StateMachine) { m.state.identity, m.state.table, m.state.splitSnapshots = nil, nil, nil },
+		"rows in a moved slot": func(m *StateMachine) { m.state.slots['c'].revision = 1 },
+		"split snapshot of another cluster": func(m *StateMachine) {
+			m.state.splitSnapshots[0].view.identity = &Identity{
+				Cluster:      "other",
+				Shard:        64,
+				ShardCount:   64,
+				SlotFunction: LastByte,
+			}
+		},
+		"no identity": func(m *StateMachine) {
+			m.state.identity = nil
+			m.state.table = nil
+			m.state.splitSnapshots = nil
+		},
 		"bad identity": func(m *StateMachine) {
 			m.state.identity = &Identity{Cluster: "c", ShardCount: 2, SlotFunction: 7}
 		},
@@ -215,7 +239,8 @@ func TestSnapshotOfAnotherShardIsRefused(t *testing.T) {
 	id.Shard = 1
 	m := started(t, id)
 	before := m.View()
-	if err := m.Restore(bytes.NewReader(snapshotOf(t, varied(t, false).View()))); !errors.Is(err, ErrSnapshot) || m.View() != before {
+	err := m.Restore(bytes.NewReader(snapshotOf(t, varied(t, false).View())))
+	if !errors.Is(err, ErrSnapshot) || m.View() != before {
 		t.Errorf("restore: %v", err)
 	}
 }
@@ -224,10 +249,12 @@ func TestSnapshotErrors(t *testing.T) {
 	broken := errors.New("broken pipe")
 	v := varied(t, false).View()
 	snapshot := snapshotOf(t, v)
-	if err := New().Restore(io.MultiReader(bytes.NewReader(snapshot[:100]), iotest.ErrReader(broken))); !errors.Is(err, broken) {
+	err := New().Restore(io.MultiReader(bytes.NewReader(snapshot[:100]), iotest.ErrReader(broken)))
+	if !errors.Is(err, broken) {
 		t.Errorf("restore: %v", err)
 	}
-	if err := New().Restore(io.MultiReader(bytes.NewReader(snapshot), iotest.ErrReader(broken))); !errors.Is(err, broken) {
+	if err := New().Restore(io.MultiReader(bytes.NewReader(snapshot),
+		iotest.ErrReader(broken))); !errors.Is(err, broken) {
 		t.Errorf("restore, error in place of the end: %v", err)
 	}
 	for n := 0; n < len(snapshot); n += 97 {
@@ -337,7 +364,8 @@ func TestMissingFramesAreFound(t *testing.T) {
 	snapshot := snapshotOf(t, varied(t, false).View())
 	end := len(snapshot) - frameHead - sha256.Size - checksumBytes
 	snapshot[end+frameHead]++
-	binary.BigEndian.PutUint32(snapshot[len(snapshot)-checksumBytes:], checksum(snapshot[end:len(snapshot)-checksumBytes]))
+	binary.BigEndian.PutUint32(snapshot[len(snapshot)-checksumBytes:],
+		checksum(snapshot[end:len(snapshot)-checksumBytes]))
 	if err := New().Restore(bytes.NewReader(snapshot)); !errors.Is(err, ErrSnapshot) {
 		t.Errorf("restore: %v", err)
 	}

@@ -142,7 +142,8 @@ func (f *frameWriter) table(t *Table) {
 func (f *frameWriter) slot(s Slot, c *slotContent) {
 	f.begin(frameSlot)
 	f.b = append(f.b, byte(s))
-	f.numbers(uint64(c.revision), uint64(c.rows.Len()), uint64(c.idempotencyRows.Len()), uint64(c.locks.Len()), uint64(c.decisions.Len()))
+	f.numbers(uint64(c.revision), uint64(c.rows.Len()), uint64(c.idempotencyRows.Len()), uint64(c.locks.Len()),
+		uint64(c.decisions.Len()))
 	d := c.digest.digest()
 	f.b = append(f.b, d[:]...)
 	f.removals(&c.removals)

@@ -85,5 +85,7 @@ func (st *state) releaseSplit(newShard wire.Shard) Code {
 }
 
 func (st *state) findSplitSnapshot(newShard wire.Shard) (at int, found bool) {
-	return slices.BinarySearchFunc(st.splitSnapshots, newShard, func(p *SplitSnapshot, s wire.Shard) int { return cmp.Compare(p.NewShard, s) })
+	return slices.BinarySearchFunc(st.splitSnapshots, newShard, func(p *SplitSnapshot, s wire.Shard) int {
+		return cmp.Compare(p.NewShard, s)
+	})
 }

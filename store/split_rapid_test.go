@@ -33,9 +33,18 @@ func TestShardsThatSplit(t *testing.T) {
 		}
 		for range 6 { // one Repeat is too short for a split of a split
 			t.Repeat(map[string]func(*rapid.T){
-				"write": c.write, "write more": c.write, "repeat a write": c.repeatWrite, "plan": c.plan, "coordinate": c.coordinate,
-				"coordinate more": c.coordinate, "repeat a split command": c.repeatSplitCommand, "make replica": c.makeReplica,
-				"make replica too": c.makeReplica, "restart": c.restart, "catch up": c.catchUp, "": c.check,
+				"write":                  c.write,
+				"write more":             c.write,
+				"repeat a write":         c.repeatWrite,
+				"plan":                   c.plan,
+				"coordinate":             c.coordinate,
+				"coordinate more":        c.coordinate,
+				"repeat a split command": c.repeatSplitCommand,
+				"make replica":           c.makeReplica,
+				"make replica too":       c.makeReplica,
+				"restart":                c.restart,
+				"catch up":               c.catchUp,
+				"":                       c.check,
 			})
 		}
 	})
@@ -83,7 +92,11 @@ func (c *splitCluster) propose(t *rapid.T, to wire.Shard, commands ...Command) [
 	g := c.groups[to]
 	g.elapsed += rapid.Uint64Range(0, 500).Draw(t, "passes")
 	const term = 2
-	l := logged{uint64(2 + len(g.log)), term, AppendEntry(nil, Entry{Time: g.elapsed, Stopwatch: Reading{term, g.elapsed}, Commands: commands})}
+	l := logged{
+		uint64(2 + len(g.log)),
+		term,
+		AppendEntry(nil, Entry{Time: g.elapsed, Stopwatch: Reading{term, g.elapsed}, Commands: commands}),
+	}
 	g.log = append(g.log, l)
 	results, err := g.replicas[0].Apply(l.index, l.term, l.encoded)
 	if err != nil {
@@ -94,7 +107,9 @@ func (c *splitCluster) propose(t *rapid.T, to wire.Shard, commands ...Command) [
 
 // live draws a shard that has its first replica.
 func (c *splitCluster) live(t *rapid.T) wire.Shard {
-	return rapid.SampledFrom(slices.DeleteFunc(slices.Clone(c.shards), func(s wire.Shard) bool { return c.groups[s].replicas[0] == nil })).Draw(t, "shard")
+	return rapid.SampledFrom(slices.DeleteFunc(slices.Clone(c.shards), func(s wire.Shard) bool {
+		return c.groups[s].replicas[0] == nil
+	})).Draw(t, "shard")
 }
 
 // owner returns the shard that owns a key. It reports false if no replica of this shard was made
@@ -135,7 +150,8 @@ func (c *splitCluster) write(t *rapid.T) {
 	batched := rapid.Bool().Draw(t, "batched")
 	for range rapid.IntRange(1, 6).Draw(t, "commands") {
 		c.writes++
-		w := put(fmt.Sprintf("%d%c", rapid.IntRange(0, 2).Draw(t, "key"), 'a'+rapid.IntRange(0, 5).Draw(t, "slot")), fmt.Sprint(c.writes))
+		w := put(fmt.Sprintf("%d%c", rapid.IntRange(0, 2).Draw(t, "key"), 'a'+rapid.IntRange(0, 5).Draw(t, "slot")),
+			fmt.Sprint(c.writes))
 		switch rapid.IntRange(0, 4).Draw(t, "kind") {
 		case 0:
 			w = del(string(w.Key))
@@ -181,7 +197,9 @@ func (c *splitCluster) note(t *rapid.T, w Command, r Result) {
 		c.rows[string(w.Key)] = Row{Value: w.Value, Revision: r.Revision}
 	}
 	if w.Number > 0 { // only the last one has a row
-		c.asked = slices.DeleteFunc(c.asked, func(a askedWrite) bool { return a.command.Number > 0 && a.first.Slot == r.Slot })
+		c.asked = slices.DeleteFunc(c.asked, func(a askedWrite) bool {
+			return a.command.Number > 0 && a.first.Slot == r.Slot
+		})
 	}
 	if w.IdempotencyKey != "" {
 		c.asked = append(c.asked, askedWrite{w, r})
@@ -199,7 +217,8 @@ func (c *splitCluster) repeatWrite(t *rapid.T) {
 		t.Skip("the new shard does not run yet")
 	}
 	r := c.propose(t, owner, a.command)[0]
-	if !r.Replayed || r.Code != a.first.Code || r.Revision != a.first.Revision || r.Number != a.first.Number || r.ReplayIndex >= uint64(len(c.groups[owner].log)+1) {
+	if !r.Replayed || r.Code != a.first.Code || r.Revision != a.first.Revision || r.Number != a.first.Number ||
+		r.ReplayIndex >= uint64(len(c.groups[owner].log)+1) {
 		t.Fatalf("%+v again at shard %d: %+v, first %+v", a.command, owner, r, a.first)
 	}
 }
@@ -223,10 +242,13 @@ func (c *splitCluster) table() Table {
 func (c *splitCluster) plan(t *rapid.T) {
 	s := Split{Parent: c.live(t)}
 	for slot := Slot('a'); slot <= 'f'; slot++ {
-		s.Buckets = s.Buckets.Union(pick(t, "leaves", "", WholeSlots(slot), bucketRange(slot, 0, 127), bucketRange(slot, 64, 191)))
+		s.Buckets = s.Buckets.Union(pick(t, "leaves", "", WholeSlots(slot), bucketRange(slot, 0, 127),
+			bucketRange(slot, 64, 191)))
 	}
 	s.Buckets = s.Buckets.Intersection(c.table().Buckets[s.Parent])
-	busy := slices.ContainsFunc(c.table().Splits, func(other Split) bool { return other.Parent == s.Parent || other.NewShard == s.Parent })
+	busy := slices.ContainsFunc(c.table().Splits, func(other Split) bool {
+		return other.Parent == s.Parent || other.NewShard == s.Parent
+	})
 	if busy || s.Buckets == "" || s.Buckets == c.table().Buckets[s.Parent] {
 		t.Skip("cannot split")
 	}
@@ -269,7 +291,8 @@ func (c *splitCluster) repeatSplitCommand(t *rapid.T) {
 	if again.command.Kind == CommandPlanSplit {
 		want = SplitRefused
 	}
-	if r.Code != want || before.Digest() != m.View().Digest() || !sameTable(before, m.View()) || len(before.SplitSnapshots()) != len(m.View().SplitSnapshots()) {
+	if r.Code != want || before.Digest() != m.View().Digest() || !sameTable(before, m.View()) ||
+		len(before.SplitSnapshots()) != len(m.View().SplitSnapshots()) {
 		t.Fatalf("a late copy of %+v %+v: %v", again.command, again.command.Split, r.Code)
 	}
 }
@@ -327,12 +350,15 @@ func (c *splitCluster) check(t *rapid.T) {
 		v := g.replicas[0].View()
 		keys += int(v.Keys())
 		v.Scan(Selection{}, func(key []byte, got Row) bool {
-			if want, ok := c.rows[string(key)]; !ok || !bytes.Equal(got.Value, want.Value) || got.Revision != want.Revision {
+			want, ok := c.rows[string(key)]
+			if !ok || !bytes.Equal(got.Value, want.Value) || got.Revision != want.Revision {
 				t.Fatalf("shard %d has %q as %+v, want %+v", s, key, got, want)
 			}
 			return true
 		})
-		if other := g.replicas[1]; other != nil && other.View().Index() == v.Index() && !bytes.Equal(snapshotOf(t, other.View()), snapshotOf(t, v)) {
+		other := g.replicas[1]
+		if other != nil && other.View().Index() == v.Index() &&
+			!bytes.Equal(snapshotOf(t, other.View()), snapshotOf(t, v)) {
 			t.Fatalf("the replicas of shard %d differ", s)
 		}
 	}

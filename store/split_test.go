@@ -25,15 +25,17 @@ func TestSplitIsRefused(t *testing.T) {
 		split Split
 		want  Code
 	}{
-		"good":                      {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 4)}, OK},
-		"part of a slot":            {Split{NewShard: 6, Epoch: 5, Buckets: bucketRange(4, 9, 9)}, OK},
-		"a bucket that is gone":     {Split{NewShard: 6, Epoch: 5, Buckets: bucketRange(7, 9, 9)}, SplitRefused},
-		"too many shards":           {Split{NewShard: MaxShards, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
-		"repeated":                  {Split{NewShard: 5, Epoch: 4, Buckets: WholeSlots(7)}, OK},
-		"no slot":                   {Split{NewShard: 6, Epoch: 5}, SplitRefused},
-		"slot of another shard":     {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 2)}, SplitRefused},
-		"slot that is gone":         {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 7)}, SplitRefused},
-		"all slots":                 {Split{NewShard: 6, Epoch: 9, Buckets: slotsOfShard(1, 3).Without(WholeSlots(7))}, SplitRefused},
+		"good":                  {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 4)}, OK},
+		"part of a slot":        {Split{NewShard: 6, Epoch: 5, Buckets: bucketRange(4, 9, 9)}, OK},
+		"a bucket that is gone": {Split{NewShard: 6, Epoch: 5, Buckets: bucketRange(7, 9, 9)}, SplitRefused},
+		"too many shards":       {Split{NewShard: MaxShards, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
+		"repeated":              {Split{NewShard: 5, Epoch: 4, Buckets: WholeSlots(7)}, OK},
+		"no slot":               {Split{NewShard: 6, Epoch: 5}, SplitRefused},
+		"slot of another shard": {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 2)}, SplitRefused},
+		"slot that is gone":     {Split{NewShard: 6, Epoch: 5, Buckets: WholeSlots(1, 7)}, SplitRefused},
+		"all slots": {
+			Split{NewShard: 6, Epoch: 9, Buckets: slotsOfShard(1, 3).Without(WholeSlots(7))}, SplitRefused,
+		},
 		"epoch of the slot":         {Split{NewShard: 6, Epoch: 1, Buckets: WholeSlots(1)}, SplitRefused},
 		"to itself":                 {Split{NewShard: 1, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
 		"to shard 0":                {Split{NewShard: 0, Epoch: 5, Buckets: WholeSlots(1)}, SplitRefused},
@@ -45,7 +47,8 @@ func TestSplitIsRefused(t *testing.T) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			m := started(t, Identity{Cluster: "c", Shard: 1, ShardCount: 3, SlotFunction: LastByte})
-			if r := do(t, m, 1, put("\x07", "moves"), put("\x04", "stays"), splitting(5, 4, 7))[2]; r != (Result{Code: OK, Epoch: 4}) {
+			if r := do(t, m, 1, put("\x07", "moves"), put("\x04", "stays"),
+				splitting(5, 4, 7))[2]; r != (Result{Code: OK, Epoch: 4}) {
 				t.Fatalf("first split: %+v", r)
 			}
 			idle := restored(t, snapshotOf(t, m.View()))
@@ -73,15 +76,27 @@ func TestReleasedPartStaysAway(t *testing.T) {
 		want           Code
 		splitSnapshots int
 	}{
-		{release(1), SplitRefused, 0}, {splitting(1, 2, 'a'), OK, 1}, {splitting(1, 2, 'a'), OK, 1}, {splitting(2, 3, 'b', 'c'), OK, 2},
-		{release(3), SplitRefused, 2}, {release(1), OK, 1}, {release(1), OK, 1}, {splitting(1, 2, 'a'), OK, 1},
-		{splitting(1, 5, 'a'), OK, 1}, {release(2), OK, 0}, {splitting(2, 3, 'b', 'c'), OK, 0}, {splitting(2, 3, 'b'), SplitRefused, 0},
+		{release(1), SplitRefused, 0},
+		{splitting(1, 2, 'a'), OK, 1},
+		{splitting(1, 2, 'a'), OK, 1},
+		{splitting(2, 3, 'b', 'c'), OK, 2},
+		{release(3), SplitRefused, 2},
+		{release(1), OK, 1},
+		{release(1), OK, 1},
+		{splitting(1, 2, 'a'), OK, 1},
+		{splitting(1, 5, 'a'), OK, 1},
+		{release(2), OK, 0},
+		{splitting(2, 3, 'b', 'c'), OK, 0},
+		{splitting(2, 3, 'b'), SplitRefused, 0},
 	}
 	do(t, m, 1, put("a", "1"), put("b", "1"), put("d", "1"))
 	for i, step := range steps {
 		r := do(t, m, 1, step.command)[0]
-		if splitSnapshots := m.View().SplitSnapshots(); r.Code != step.want || len(splitSnapshots) != step.splitSnapshots || (m.View().SplitSnapshotBytes() > 0) != (step.splitSnapshots > 0) {
-			t.Errorf("step %d: %v, %d split snapshots with %d bytes", i, r.Code, len(splitSnapshots), m.View().SplitSnapshotBytes())
+		splitSnapshots := m.View().SplitSnapshots()
+		if r.Code != step.want || len(splitSnapshots) != step.splitSnapshots ||
+			(m.View().SplitSnapshotBytes() > 0) != (step.splitSnapshots > 0) {
+			t.Errorf("step %d: %v, %d split snapshots with %d bytes",
+				i, r.Code, len(splitSnapshots), m.View().SplitSnapshotBytes())
 		}
 		m = restored(t, snapshotOf(t, m.View()))
 	}
@@ -102,16 +117,22 @@ func TestNewShardGoesOn(t *testing.T) {
 	do(t, m, 9000, put("b", "2"))
 
 	child := m.View().SplitSnapshots()[0]
-	if child.NewShard != 4 || child.Buckets != WholeSlots('a') || child.Epoch() != 9 || child.Index != 4 || child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
-		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v", child.NewShard, child.Buckets, child.Epoch(), child.Index, child.Term, child.Members)
+	if child.NewShard != 4 || child.Buckets != WholeSlots('a') || child.Epoch() != 9 || child.Index != 4 ||
+		child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
+		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v",
+			child.NewShard, child.Buckets, child.Epoch(), child.Index, child.Term, child.Members)
 	}
 	b := NewFromSplitSnapshot(child)
 	v := b.View()
 	id.Shard = 4
-	if got, _ := v.Identity(); got != id || v.Index() != 1 || v.Term() != 1 || v.Epoch() != 9 || v.Elapsed() != 7000 || fmt.Sprint(v.Configuration().Voters) != "[n1 n2]" {
-		t.Errorf("identity %+v, index %d, term %d, epoch %d, %d ms, members %v", got, v.Index(), v.Term(), v.Epoch(), v.Elapsed(), v.Configuration().Voters)
+	got, _ := v.Identity()
+	if got != id || v.Index() != 1 || v.Term() != 1 || v.Epoch() != 9 || v.Elapsed() != 7000 ||
+		fmt.Sprint(v.Configuration().Voters) != "[n1 n2]" {
+		t.Errorf("identity %+v, index %d, term %d, epoch %d, %d ms, members %v",
+			got, v.Index(), v.Term(), v.Epoch(), v.Elapsed(), v.Configuration().Voters)
 	}
-	if row, _ := v.Get([]byte("a")); string(row.Value) != "2" || row.Revision != 3 || row.Created != 1 || v.SlotRevision('a') != 5 || v.Ownership().Since() != 9 {
+	if row, _ := v.Get([]byte("a")); string(row.Value) != "2" || row.Revision != 3 || row.Created != 1 ||
+		v.SlotRevision('a') != 5 || v.Ownership().Since() != 9 {
 		t.Errorf("row %+v, slot at revision %d", row, v.SlotRevision('a'))
 	}
 	// The first leader of the new shard has a term that the parent had, too. Its stopwatch begins

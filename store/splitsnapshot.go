@@ -38,7 +38,15 @@ func splitSnapshotBytes(splitSnapshots []*SplitSnapshot) (n uint64) {
 func newSplitSnapshot(index, term uint64, st *state) *SplitSnapshot {
 	buckets := st.ownership.buckets
 	view, usage := emptyView().next(st, slices.Collect(buckets.Slots)), st.usage
-	return &SplitSnapshot{NewShard: st.identity.Shard, Buckets: buckets, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
+	return &SplitSnapshot{
+		NewShard: st.identity.Shard,
+		Buckets:  buckets,
+		Index:    index,
+		Term:     term,
+		Members:  st.configuration.Voters,
+		view:     view,
+		usage:    &usage,
+	}
 }
 
 // cut removes the buckets of a split from the state machine, and returns their content as a split
@@ -50,8 +58,12 @@ func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 	// Its elapsed time continues from the parent's, because expiries and idempotency rows refer to
 	// that time.
 	first := &state{
-		position: position{index: 1, term: 1, time: m.state.time}, revisions: m.state.forChild(m.state.identity.Shard),
-		identity: &identity, epoch: s.Epoch, configuration: Configuration{Index: 1, Voters: m.state.configuration.Voters}, inherited: m.state.inherited + m.state.index,
+		position:      position{index: 1, term: 1, time: m.state.time},
+		revisions:     m.state.forChild(m.state.identity.Shard),
+		identity:      &identity,
+		epoch:         s.Epoch,
+		configuration: Configuration{Index: 1, Voters: m.state.configuration.Voters},
+		inherited:     m.state.inherited + m.state.index,
 	}
 	first.ownership = newOwnership(s.Buckets, s.Epoch, nil)
 	staying := m.state.ownership.buckets.Without(s.Buckets)
@@ -97,8 +109,16 @@ func (m *StateMachine) divideSlot(slot Slot, leaving BucketSet, to *state) {
 func NewFromSplitSnapshot(p *SplitSnapshot) *StateMachine {
 	m, v := New(), p.view
 	m.state = &state{
-		position: v.position, totals: v.totals, revisions: v.revisions, identity: v.identity, epoch: v.epoch, ownership: v.ownership, hiddenUpTo: v.hiddenUpTo,
-		inherited: v.inherited, configuration: v.configuration, usage: p.usage.clone(), // nextExpiry stays 0, so the first entry checks for expired rows
+		position:      v.position,
+		totals:        v.totals,
+		revisions:     v.revisions,
+		identity:      v.identity,
+		epoch:         v.epoch,
+		ownership:     v.ownership,
+		hiddenUpTo:    v.hiddenUpTo,
+		inherited:     v.inherited,
+		configuration: v.configuration,
+		usage:         p.usage.clone(), // nextExpiry stays 0, so the first entry checks for expired rows
 	}
 	for s := range p.Buckets.Slots {
 		*m.touch(s) = v.slot(s).fork()

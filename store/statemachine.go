@@ -92,7 +92,11 @@ func (m *StateMachine) Advance(index, term uint64) {
 func (m *StateMachine) Configure(index, term uint64, voters, learners []string) {
 	if index > m.state.index { // the applied index never goes back (S5)
 		m.state.index, m.state.term = index, term
-		m.state.configuration = Configuration{Index: index, Voters: slices.Clone(voters), Learners: slices.Clone(learners)}
+		m.state.configuration = Configuration{
+			Index:    index,
+			Voters:   slices.Clone(voters),
+			Learners: slices.Clone(learners),
+		}
 	}
 }
 

@@ -42,7 +42,8 @@ func TestWriteIsAppliedOnlyIfItsConditionHolds(t *testing.T) {
 		{del("a").when(IfRevision, 0), false, PreconditionFailed, 0},
 	}
 	for _, test := range tests {
-		name := fmt.Sprintf("kind %d condition %d revision %d present %v", test.command.Kind, test.command.Condition, test.command.Revision, test.present)
+		name := fmt.Sprintf("kind %d condition %d revision %d present %v",
+			test.command.Kind, test.command.Condition, test.command.Revision, test.present)
 		t.Run(name, func(t *testing.T) {
 			m := started(t, identity(LastByte))
 			if test.present {
@@ -53,7 +54,7 @@ func TestWriteIsAppliedOnlyIfItsConditionHolds(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 			_, present := m.View().Get([]byte("a"))
-			if now := test.present && test.code != Deleted || test.code == Created; present != now {
+			if now := (test.present && test.code != Deleted) || test.code == Created; present != now {
 				t.Errorf("present afterwards: %v", present)
 			}
 		})
@@ -102,7 +103,8 @@ func TestShardIsInitialisedOnce(t *testing.T) {
 		t.Errorf("it owns %v since epoch %d", v.Buckets(), v.Ownership().Since())
 	}
 	// 97 % 3 = 1, 98 % 3 = 2
-	if a, b := do(t, m, 5, put("user:a", ""))[0], do(t, m, 5, put("user:b", ""))[0]; a.Code != Created || b.Code != NotOwner {
+	a, b := do(t, m, 5, put("user:a", ""))[0], do(t, m, 5, put("user:b", ""))[0]
+	if a.Code != Created || b.Code != NotOwner {
 		t.Errorf("user:a %v, user:b %v", a.Code, b.Code)
 	}
 }
@@ -114,8 +116,12 @@ func TestOwnershipDecidesReadsAndWrites(t *testing.T) {
 	for range 2 {
 		v, rows := m.View(), 0
 		_, found := v.Get([]byte("ka"))
-		v.Scan(Selection{}, func([]byte, Row) bool { rows++; return true })
-		if found || rows != 1 || v.Owns([]byte("ka")) || v.Ownership().MovedTo(BucketOf([]byte("ka"))) != 7 || !v.Owns([]byte("kb")) {
+		v.Scan(Selection{}, func([]byte, Row) bool {
+			rows++
+			return true
+		})
+		if found || rows != 1 || v.Owns([]byte("ka")) || v.Ownership().MovedTo(BucketOf([]byte("ka"))) != 7 ||
+			!v.Owns([]byte("kb")) {
 			t.Errorf("found %v, %d rows, it owns %v", found, rows, v.Buckets())
 		}
 		want := Result{Code: NotOwner, Slot: 'a', Shard: 7, Epoch: 2}
@@ -226,7 +232,10 @@ func TestMachineKeepsNoReferenceToEntries(t *testing.T) {
 	m := New()
 	id := identity(LastByte)
 	do(t, m, 1, Command{Kind: CommandInit, Identity: &id}) // do overwrites the buffer
-	do(t, m, 1, put("key", "value").under("request"), Command{Kind: CommandRegisterShard, Members: []Member{{"id", "peer", "api"}}})
+	do(t, m, 1, put("key", "value").under("request"), Command{
+		Kind:    CommandRegisterShard,
+		Members: []Member{{"id", "peer", "api"}},
+	})
 	v := m.View()
 	row, ok := v.Get([]byte("key"))
 	if !ok || string(row.Value) != "value" || cap(row.Value) != len(row.Value) {
@@ -242,7 +251,10 @@ func TestMachineKeepsNoReferenceToEntries(t *testing.T) {
 		t.Errorf("members: %+v", table.Shards[0])
 	}
 	// the caller may change the key
-	v.Scan(Selection{}, func(key []byte, _ Row) bool { key[0] = 'X'; return true })
+	v.Scan(Selection{}, func(key []byte, _ Row) bool {
+		key[0] = 'X'
+		return true
+	})
 	if _, ok := v.Get([]byte("key")); !ok {
 		t.Error("Scan gave away the machine's own key")
 	}

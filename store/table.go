@@ -28,7 +28,13 @@ type Table struct {
 }
 
 func initialTable(id *Identity) *Table {
-	return &Table{Epoch: 1, Version: 1, Shards: map[wire.Shard][]Member{}, Settings: DefaultSettings(), Buckets: id.SlotFunction.FirstBuckets(id.ShardCount)}
+	return &Table{
+		Epoch:    1,
+		Version:  1,
+		Shards:   map[wire.Shard][]Member{},
+		Settings: DefaultSettings(),
+		Buckets:  id.SlotFunction.FirstBuckets(id.ShardCount),
+	}
 }
 
 // next is the number of the next new shard.

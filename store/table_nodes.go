@@ -63,7 +63,8 @@ func (t *Table) withNode(c *Command) *Table {
 	case c.Kind == CommandRegisterNode:
 		node.Draining = false
 		next.Nodes = slices.Insert(next.Nodes, at, node)
-	case !known || t.Nodes[at].Disk != node.Disk: // the node is gone, or a node with another disk has taken over its name
+	case !known || t.Nodes[at].Disk != node.Disk:
+		// the node is gone, or a node with another disk has taken over its name
 	case c.Kind == CommandDrainNode, c.Kind == CommandCancelDrain:
 		next.Nodes[at].Draining = node.Draining
 	case c.Kind == CommandRemoveNode:

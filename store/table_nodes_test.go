@@ -15,7 +15,8 @@ func TestNodeLeavesOnlyIfOthersStay(t *testing.T) {
 				{Kind: second, ClusterNode: &Node{Name: "b", Draining: true}, Staying: []string{"a"}},
 			}}))
 			table, _ := m.View().Table()
-			if err != nil || results[3].Code != OK || results[4].Code != PreconditionFailed || !table.keeps([]string{"b"}) {
+			if err != nil || results[3].Code != OK || results[4].Code != PreconditionFailed ||
+				!table.keeps([]string{"b"}) {
 				t.Errorf("commands %d and %d: %v, %v, nodes %v", first, second, results, err, table.Nodes)
 			}
 		}

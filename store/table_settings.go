@@ -49,7 +49,7 @@ func setIfGiven[T any](setting, value *T) {
 func (t *Table) changeSettings(c *Command) *Table {
 	next := *t
 	next.Settings = t.Settings.with(c.Settings)
-	if next.Settings == t.Settings || c.Kind == CommandInitSettings && t.Version > 1 {
+	if next.Settings == t.Settings || (c.Kind == CommandInitSettings && t.Version > 1) {
 		return t
 	}
 	next.Version++
@@ -60,7 +60,9 @@ func appendSettings(dst []byte, change *SettingsChange) []byte {
 	if change == nil {
 		change = &SettingsChange{}
 	}
-	dst = appendOptional(dst, change.Replicas, func(b []byte, n uint32) []byte { return binary.AppendUvarint(b, uint64(n)) })
+	dst = appendOptional(dst, change.Replicas, func(b []byte, n uint32) []byte {
+		return binary.AppendUvarint(b, uint64(n))
+	})
 	dst = appendOptional(dst, change.LeaderZone, appendBytes[string])
 	return appendOptional(dst, change.AutoSplit, appendFlag)
 }
@@ -73,7 +75,11 @@ func appendFlag(dst []byte, isSet bool) []byte {
 }
 
 func decodeSettings(c *cursor) *SettingsChange {
-	return &SettingsChange{Replicas: decodeOptional(c, c.uvarint32), LeaderZone: decodeOptional(c, c.string), AutoSplit: decodeOptional(c, c.flag)}
+	return &SettingsChange{
+		Replicas:   decodeOptional(c, c.uvarint32),
+		LeaderZone: decodeOptional(c, c.string),
+		AutoSplit:  decodeOptional(c, c.flag),
+	}
 }
 
 func appendOptional[T any](dst []byte, value *T, appendValue func([]byte, T) []byte) []byte {

@@ -11,8 +11,14 @@ func TestFirstSettingsDoNotUndoAChange(t *testing.T) {
 		want    Settings
 	}{
 		{first, Settings{Replicas: 5, AutoSplit: true}},
-		{Command{Kind: CommandChangeSettings, Settings: &SettingsChange{LeaderZone: new("a")}}, Settings{Replicas: 5, LeaderZone: "a", AutoSplit: true}},
-		{Command{Kind: CommandChangeSettings, Settings: &SettingsChange{Replicas: new(uint32(3))}}, Settings{Replicas: 3, LeaderZone: "a", AutoSplit: true}},
+		{
+			Command{Kind: CommandChangeSettings, Settings: &SettingsChange{LeaderZone: new("a")}},
+			Settings{Replicas: 5, LeaderZone: "a", AutoSplit: true},
+		},
+		{
+			Command{Kind: CommandChangeSettings, Settings: &SettingsChange{Replicas: new(uint32(3))}},
+			Settings{Replicas: 3, LeaderZone: "a", AutoSplit: true},
+		},
 		{first, Settings{Replicas: 3, LeaderZone: "a", AutoSplit: true}},
 	} {
 		do(t, m, 0, step.command)

@@ -72,7 +72,8 @@ func (t *Table) handedOver(at int) *Table {
 		changed = *t.with(split.NewShard, members)
 	}
 	changed.Buckets = slices.Clone(t.Buckets)
-	changed.Buckets[split.Parent], changed.Buckets[split.NewShard] = t.Buckets[split.Parent].Without(split.Buckets), split.Buckets
+	changed.Buckets[split.Parent], changed.Buckets[split.NewShard] = t.Buckets[split.Parent].Without(split.Buckets),
+		split.Buckets
 	changed.Version = t.Version + 1
 	changed.Epoch = max(t.Epoch, split.Epoch)
 	changed.Splits = slices.Clone(t.Splits)

@@ -61,9 +61,11 @@ func TestSplitInTheTable(t *testing.T) {
 	}
 	table, _ := m.View().Table()
 	want := []Split{
-		{Parent: 2, NewShard: 4, Buckets: WholeSlots(2), Epoch: 3, State: SplitHandedOver}, {Parent: 3, NewShard: 5, Buckets: WholeSlots(1), Epoch: 4, State: SplitPlanned},
+		{Parent: 2, NewShard: 4, Buckets: WholeSlots(2), Epoch: 3, State: SplitHandedOver},
+		{Parent: 3, NewShard: 5, Buckets: WholeSlots(1), Epoch: 4, State: SplitPlanned},
 	}
-	if !slices.Equal(table.Splits, want) || table.Buckets[3] != WholeSlots(1, 4, 7) || table.Buckets[4] != WholeSlots(2) || !CoversAllBuckets(table.Buckets) {
+	if !slices.Equal(table.Splits, want) || table.Buckets[3] != WholeSlots(1, 4, 7) ||
+		table.Buckets[4] != WholeSlots(2) || !CoversAllBuckets(table.Buckets) {
 		t.Errorf("splits %+v, slots %v", table.Splits, table.Buckets)
 	}
 	if got := fmt.Sprint(table.Shards); got != "map[1:[{n1  }] 3:[{n1  }] 4:[{n4  }]]" {
@@ -81,7 +83,10 @@ func TestSplitInTheTable(t *testing.T) {
 func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
 	table := initialTable(&Identity{ShardCount: 3, SlotFunction: LastByte})
 	automatic := func(parent wire.Shard, epoch Epoch) Command {
-		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Buckets: WholeSlots(Slot(parent)), Epoch: epoch}}
+		return Command{
+			Kind:  CommandPlanAutomaticSplit,
+			Split: &Split{Parent: parent, Buckets: WholeSlots(Slot(parent)), Epoch: epoch},
+		}
 	}
 	turn := func(on bool) Command {
 		return Command{Kind: CommandChangeSettings, Settings: &SettingsChange{AutoSplit: &on}}

@@ -29,7 +29,8 @@ func (m *StateMachine) prepare(c *Command) Result {
 			r.Code = Aborted
 			return r
 		}
-		if first := m.state.slots[primary].idempotencyRows.get(idempotencyHash(c.IdempotencyKey)); c.IdempotencyKey != "" && first != nil && first.check() == m.hasher.fingerprint(c) {
+		first := m.state.slots[primary].idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
+		if c.IdempotencyKey != "" && first != nil && first.check() == m.hasher.fingerprint(c) {
 			return first.replay(r, m.state.inherited)
 		}
 	}
@@ -91,7 +92,8 @@ func (m *StateMachine) decideOnce(c *Command, r Result) Result {
 		return r
 	}
 	r = m.executeOnce(c, r)
-	if r.Replayed || !r.Code.Applied() { // an earlier attempt was executed, or the idempotency check refused this attempt
+	// an earlier attempt was executed, or the idempotency check refused this attempt
+	if r.Replayed || !r.Code.Applied() {
 		m.decide(r.Slot, t.ID, Abort, l.keys)
 	}
 	return r

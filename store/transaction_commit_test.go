@@ -14,17 +14,23 @@ func TestRefusedCommitLeavesNothing(t *testing.T) {
 		deadline uint64
 		want     Code
 	}{
-		"in time":   {put("k", "1"), now + 1, ExecutedThen},
-		"too late":  {put("k", "1"), now, Aborted},
-		"aborted":   {step(CommandDecide, Transaction{ID: id, Decision: Abort}), now + 1, Aborted},
-		"locked":    {step(CommandPrepare, Transaction{ID: TransactionID{2}, Then: []Command{del("k")}}), now + 1, Locked},
+		"in time":  {put("k", "1"), now + 1, ExecutedThen},
+		"too late": {put("k", "1"), now, Aborted},
+		"aborted":  {step(CommandDecide, Transaction{ID: id, Decision: Abort}), now + 1, Aborted},
+		"locked": {
+			step(CommandPrepare, Transaction{ID: TransactionID{2}, Then: []Command{del("k")}}), now + 1, Locked,
+		},
 		"no number": {put("k", "x"), now + 1, NotANumber},
 	} {
 		m := started(t, identity(LastByte))
 		do(t, m, now, c.before)
 		before := m.View().Digest()
 		r := do(t, m, now, step(CommandCommit, Transaction{
-			ID: id, Decision: ExecuteThen, Deadline: c.deadline, Then: []Command{{Kind: CommandIncrement, Key: primary, Step: 1}}, Keys: [][]byte{primary},
+			ID:       id,
+			Decision: ExecuteThen,
+			Deadline: c.deadline,
+			Then:     []Command{{Kind: CommandIncrement, Key: primary, Step: 1}},
+			Keys:     [][]byte{primary},
 		}).under("i"))[0]
 		if hasChanged := m.View().Digest() != before; r.Code != c.want || hasChanged != r.Code.Applied() {
 			t.Errorf("%s: %s, want %s; the machine has changed: %t", name, r.Code, c.want, hasChanged)

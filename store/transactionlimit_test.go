@@ -19,7 +19,8 @@ func TestTransactionReadsAreBounded(t *testing.T) {
 		want  Code
 	}{"as much as is allowed": {4, ExecutedThen}, "more": {5, ReadsTooMuch}} {
 		list := append([]Command{put("written"+name+"a", "x")}, gets[:test.reads]...)
-		if r := do(t, m, 1, Command{Kind: CommandTransact, Key: list[0].Key, Transaction: &Transaction{Then: list}}); r[0].Code != test.want {
+		r := do(t, m, 1, Command{Kind: CommandTransact, Key: list[0].Key, Transaction: &Transaction{Then: list}})
+		if r[0].Code != test.want {
 			t.Errorf("%s: %s, want %s", name, r[0].Code, test.want)
 		}
 		if _, has := m.View().Get(list[0].Key); has != (test.want == ExecutedThen) {
@@ -27,7 +28,8 @@ func TestTransactionReadsAreBounded(t *testing.T) {
 		}
 	}
 	tooMuch := Transaction{ID: TransactionID{1}, Else: gets, Keys: [][]byte{gets[0].Key}}
-	if r := do(t, m, 1, Command{Kind: CommandPrepare, Key: gets[0].Key, Transaction: &tooMuch}); r[0].Code != ReadsTooMuch || m.View().HasLocks() {
+	r := do(t, m, 1, Command{Kind: CommandPrepare, Key: gets[0].Key, Transaction: &tooMuch})
+	if r[0].Code != ReadsTooMuch || m.View().HasLocks() {
 		t.Errorf("%s, it has locks: %t", r[0].Code, m.View().HasLocks())
 	}
 }
@@ -37,8 +39,11 @@ func TestTransactionReadsAreBounded(t *testing.T) {
 func TestTransactionInOneShardPassesNoLock(t *testing.T) {
 	m, id, key := New(), identity(Hash), []byte("0a")
 	put := &Transaction{Then: []Command{{Kind: CommandPut, Key: key, TTL: 1}}}
-	prepare, transact := Command{Kind: CommandPrepare, Key: key, Transaction: put}, Command{Kind: CommandTransact, Key: key, Transaction: put}
-	results, err := m.Apply(1, 1, AppendEntry(nil, Entry{Commands: []Command{{Kind: CommandInit, Identity: &id}, prepare, transact}}))
+	prepare := Command{Kind: CommandPrepare, Key: key, Transaction: put}
+	transact := Command{Kind: CommandTransact, Key: key, Transaction: put}
+	results, err := m.Apply(1, 1, AppendEntry(nil, Entry{
+		Commands: []Command{{Kind: CommandInit, Identity: &id}, prepare, transact},
+	}))
 	if err != nil || results[1].Code != OK || results[2].Code != Locked {
 		t.Errorf("%+v, %v; want the second transaction refused", results, err)
 	}

@@ -47,8 +47,21 @@ func emptyView() *View {
 // next returns the view of st. Only the slots in dirty have changed since v.
 func (v *View) next(st *state, dirty []Slot) *View {
 	n := &View{
-		position: st.position, totals: st.totals, revisions: st.revisions, identity: st.identity, epoch: st.epoch, ownership: st.ownership, nextDeadline: st.nextDeadline, hiddenUpTo: st.hiddenUpTo,
-		replaced: st.replaced, inherited: st.inherited, nextExpiry: st.nextExpiry, configuration: st.configuration, splitSnapshots: st.splitSnapshots, table: st.table, groups: v.groups,
+		position:       st.position,
+		totals:         st.totals,
+		revisions:      st.revisions,
+		identity:       st.identity,
+		epoch:          st.epoch,
+		ownership:      st.ownership,
+		nextDeadline:   st.nextDeadline,
+		hiddenUpTo:     st.hiddenUpTo,
+		replaced:       st.replaced,
+		inherited:      st.inherited,
+		nextExpiry:     st.nextExpiry,
+		configuration:  st.configuration,
+		splitSnapshots: st.splitSnapshots,
+		table:          st.table,
+		groups:         v.groups,
 	}
 	for _, s := range dirty {
 		g := s / groupSize

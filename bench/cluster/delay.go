@@ -55,7 +55,9 @@ func copyDelayed(to, from net.Conn, delay time.Duration) {
 		defer to.Close()
 		for c := range queue {
 			time.Sleep(time.Until(c.due))
-			_, _ = to.Write(c.data) // if this fails, the goroutine for the other direction fails too, and closes the connection from
+			// if this fails, the goroutine for the other direction fails too, and closes the
+			// connection from
+			_, _ = to.Write(c.data)
 		}
 	}()
 	for buffer := make([]byte, 64<<10); ; {

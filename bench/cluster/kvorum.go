@@ -23,9 +23,11 @@ func Kvorum(program string, flags []string) System {
 		}
 		for i, address := range c.freeAddresses(len(listen)) {
 			name := fmt.Sprint("n", i)
-			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.directory, name),
+			n := c.add(address, append([]string{
+				program, "serve", "--name", name, "--data", filepath.Join(c.directory, name),
 				"--listen", address, "--peer-listen", listen[i], "--advertise-peer", c.peers[i],
-				"--join", strings.Join(c.peers, ",")}, flags...)...)
+				"--join", strings.Join(c.peers, ","),
+			}, flags...)...)
 			n.profiler = c.freeAddresses(1)[0]
 			n.Env = []string{"BENCH_PROFILER=" + n.profiler}
 			if c.layout.CPUPercent > 0 {
@@ -79,7 +81,8 @@ func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error
 			return r.Status != nil && r.Status.Role == "leader" && len(r.Status.Configuration.Voters) == voters
 		})
 		if i < 0 || leads[shard.Replicas[i].APIAddress] == share(1) {
-			return nil, fmt.Errorf("shard %d has no leader with %d voters, or its node leads too many", shard.Shard, voters)
+			return nil, fmt.Errorf("shard %d has no leader with %d voters, or its node leads too many",
+				shard.Shard, voters)
 		}
 		address := shard.Replicas[i].APIAddress
 		byShard[shard.Shard] = address
@@ -168,7 +171,8 @@ func (c *Cluster) Profile(ctx context.Context, prefix string, during func() erro
 			if slices.Contains(leaders.Addresses, n.Address) {
 				role = "leader"
 			}
-			if err := os.WriteFile(fmt.Sprintf("%s-%s-n%d.%s.prof", prefix, role, i, kind), profile, 0o644); err != nil {
+			if err := os.WriteFile(fmt.Sprintf("%s-%s-n%d.%s.prof", prefix, role, i, kind), profile,
+				0o644); err != nil {
 				return err
 			}
 		}

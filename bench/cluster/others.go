@@ -69,7 +69,8 @@ func Redis(program string) System {
 		address := c.freeAddresses(1)[0]
 		host, port, _ := strings.Cut(address, ":")
 		// Protected mode would refuse clients from 127.0.0.2.
-		c.add(address, program, "--bind", host, "--port", port, "--save", "", "--dir", c.directory, "--protected-mode", "no")
+		c.add(address, program, "--bind", host, "--port", port, "--save", "", "--dir", c.directory,
+			"--protected-mode", "no")
 		c.servesAt(driver.Redis, address)
 		return nil
 	}

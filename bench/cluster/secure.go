@@ -54,7 +54,8 @@ func SecureKvorum(program string, flags []string) System {
 func (c *Cluster) createToken(ctx context.Context) error {
 	prefix := string(load.AppendKey(nil, 0)[:1])
 	// Use a new name for each attempt, because a failed attempt may still have created its token.
-	created, err := c.admins[0].CreateToken(ctx, strings.ToLower(rand.Text()), wire.Permissions{Write: []string{prefix}})
+	created, err := c.admins[0].CreateToken(ctx, strings.ToLower(rand.Text()),
+		wire.Permissions{Write: []string{prefix}})
 	c.access.Token = created.Secret
 	return err
 }
@@ -65,7 +66,11 @@ func writeCertificate(file string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	template := &x509.Certificate{NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IPAddresses: []net.IP{{127, 0, 0, 1}}}
+	template := &x509.Certificate{
+		NotBefore:   time.Now().Add(-time.Hour),
+		NotAfter:    time.Now().AddDate(1, 0, 0),
+		IPAddresses: []net.IP{{127, 0, 0, 1}},
+	}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -77,5 +82,6 @@ func writeCertificate(file string) (*tls.Config, error) {
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
 	config.RootCAs.AppendCertsFromPEM(text)
-	return config, os.WriteFile(file, append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), 0o600)
+	return config, os.WriteFile(file,
+		append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), 0o600)
 }

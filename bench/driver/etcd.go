@@ -61,7 +61,9 @@ func (c grpcClient) Put(ctx context.Context, pairs []load.Pair) error {
 	}
 	puts := make([]*pb.RequestOp, len(pairs))
 	for i, p := range pairs {
-		puts[i] = &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: p.Key, Value: p.Value}}}
+		puts[i] = &pb.RequestOp{
+			Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: p.Key, Value: p.Value}},
+		}
 	}
 	reply, err := c.kv.Txn(ctx, &pb.TxnRequest{Success: puts})
 	if err != nil {

@@ -60,7 +60,9 @@ func socketPool(target Target, clients int, newClient func(*sockets) load.Client
 	pool := &Pool{}
 	for i := range clients {
 		s := &sockets{target: target, open: map[string]*socket{}}
-		if target.Random { // give each client one node; a connection to every node would need three times as many open files
+		// give each client one node; a connection to every node would need three times as many open
+		// files
+		if target.Random {
 			s.target.Addresses = []string{target.Addresses[i%len(target.Addresses)]}
 		}
 		pool.Clients, pool.closers = append(pool.Clients, newClient(s)), append(pool.closers, s)

@@ -115,7 +115,8 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 		return Result{}, err
 	}
 	if len(r.result.Latencies) == 0 {
-		return Result{}, fmt.Errorf("no request succeeded: %d refusals, errors: %v", len(r.result.Refusals), r.result.Errors)
+		return Result{}, fmt.Errorf("no request succeeded: %d refusals, errors: %v",
+			len(r.result.Refusals), r.result.Errors)
 	}
 	slices.Sort(r.result.Latencies)
 	slices.Sort(r.result.Refusals)

@@ -80,7 +80,10 @@ func manyShardsRows() []row {
 	const title = "12 shards, 1,024 clients: put to "
 	return []row{
 		{title + "the leader", "shards-many", "-12-shards", Rate, reference{"kvorum", "1 shard"}, atLeast(0.8)},
-		{title + "any node", "shards-many", "-12-shards-forwarded", Rate, reference{"kvorum-forwarded", "1 shard"}, atLeast(0.8)},
+		{
+			title + "any node", "shards-many", "-12-shards-forwarded", Rate,
+			reference{"kvorum-forwarded", "1 shard"}, atLeast(0.8),
+		},
 	}
 }
 
@@ -109,7 +112,9 @@ var scalings = []struct {
 
 func nodeRows() (rows []row) {
 	for _, s := range scalings {
-		rows = append(rows, row{s.title, "nodes", s.variant + "-9", Rate, reference{"kvorum" + s.variant + "-3", "3 nodes"}, s.goal})
+		rows = append(rows, row{
+			s.title, "nodes", s.variant + "-9", Rate, reference{"kvorum" + s.variant + "-3", "3 nodes"}, s.goal,
+		})
 	}
 	return rows
 }
@@ -164,11 +169,23 @@ func (r *Results) peakSide() (side string) {
 func keyRows() (rows []row) {
 	for exponent := 5; exponent <= 7; exponent++ {
 		for _, operation := range []string{"put", "get"} {
-			rows = append(rows, row{fmt.Sprintf("10^%d keys: median of a %s", exponent, operation), fmt.Sprint("keys-1e", exponent),
-				"-" + operation, Median, reference{"kvorum-" + operation + "-few", "10^4 keys"}, atMost(1.4)})
+			rows = append(rows, row{
+				fmt.Sprintf("10^%d keys: median of a %s", exponent, operation),
+				fmt.Sprint("keys-1e", exponent),
+				"-" + operation,
+				Median,
+				reference{"kvorum-" + operation + "-few", "10^4 keys"},
+				atMost(1.4),
+			})
 		}
-		rows = append(rows, row{fmt.Sprintf("10^%d keys: longest stall while loading", exponent), fmt.Sprint("keys-1e", exponent),
-			"-put", Stall, etcd, limit(0.5)})
+		rows = append(rows, row{
+			fmt.Sprintf("10^%d keys: longest stall while loading", exponent),
+			fmt.Sprint("keys-1e", exponent),
+			"-put",
+			Stall,
+			etcd,
+			limit(0.5),
+		})
 	}
 	return rows
 }
@@ -236,11 +253,17 @@ func (r *Results) Summary() string {
 		name, scenario, variant, other string
 		metric                         Metric
 	}{
-		{"put_64_default", "put-64", defaults, "etcd", Rate}, {"put_256_default", "put-256", defaults, "etcd", Rate},
-		{"put_1", "put-1", "", "etcd", Rate}, {"put_64", "put-64", "", "etcd", Rate}, {"put_256", "put-256", "", "etcd", Rate},
-		{"get_64", "get-64", "", "etcd", Rate}, {"get_256", "get-256", "", "etcd", Rate},
-		{"batch_vs_put", "batch", "", "etcd-single", Rate}, {"batch_vs_txn", "batch", "", "etcd", Rate},
-		{"cpu_put", "put-64", "", "etcd", ServerCPU}, {"cpu_get", "get-64", "", "etcd", ServerCPU},
+		{"put_64_default", "put-64", defaults, "etcd", Rate},
+		{"put_256_default", "put-256", defaults, "etcd", Rate},
+		{"put_1", "put-1", "", "etcd", Rate},
+		{"put_64", "put-64", "", "etcd", Rate},
+		{"put_256", "put-256", "", "etcd", Rate},
+		{"get_64", "get-64", "", "etcd", Rate},
+		{"get_256", "get-256", "", "etcd", Rate},
+		{"batch_vs_put", "batch", "", "etcd-single", Rate},
+		{"batch_vs_txn", "batch", "", "etcd", Rate},
+		{"cpu_put", "put-64", "", "etcd", ServerCPU},
+		{"cpu_get", "get-64", "", "etcd", ServerCPU},
 		{"bytes_vs_redis", "memory", "", "redis", Resident},
 		{"get_vs_bare", "get-64", "", "bare", Rate},
 	} {

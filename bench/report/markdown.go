@@ -35,8 +35,10 @@ func (r *Results) Write(directory string) error {
 // Table returns the goals and what was measured for them, in Markdown.
 func (r *Results) Table() string {
 	text := r.Setup + "\n" + r.section("default settings (3 shards)", r.defaultRows()) +
-		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) + r.section("many shards", manyShardsRows()) +
-		r.section("60 ms between nodes, 1 shard", regionRows()) + r.section("9 nodes, each with 12 % of a core", nodeRows()) +
+		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) +
+		r.section("many shards", manyShardsRows()) +
+		r.section("60 ms between nodes, 1 shard", regionRows()) +
+		r.section("9 nodes, each with 12 % of a core", nodeRows()) +
 		r.section("30 nodes with 60 shards, idle: CPU time in a second", largeClusterRows())
 	for _, failure := range r.Failed {
 		text += "\n**Failed:** " + failure + "\n"
@@ -61,7 +63,8 @@ func (r *Results) section(title string, rows []row) (text string) {
 				ratioCell += " (" + other.cell(w.metric) + ")"
 			}
 		}
-		text += line(w.title, r.etcdColumn(w).cell(w.metric), ours.cell(w.metric), secureCell, ratioCell, w.goalCell(), r.verdict(w))
+		text += line(w.title, r.etcdColumn(w).cell(w.metric), ours.cell(w.metric), secureCell, ratioCell,
+			w.goalCell(), r.verdict(w))
 	}
 	if text == "" {
 		return ""
@@ -91,14 +94,22 @@ func (w row) goalCell() string {
 
 // Details returns a line in Markdown for each side that was put under load.
 func (r *Results) Details() string {
-	text := header("scenario", "side", "rate", "least, mean, most", "× kvorum", "median", "p99", "slowest", "written", "servers' CPU", "generator's CPU", "idle", "others", "refused", "errors")
+	text := header("scenario", "side", "rate", "least, mean, most", "× kvorum", "median", "p99", "slowest", "written",
+		"servers' CPU", "generator's CPU", "idle", "others", "refused", "errors")
 	for _, s := range r.Series {
 		rates := s.values(Rate)
 		if len(rates) == 0 {
 			continue
 		}
-		spread := number(slices.Min(rates)) + "; " + number(sum(rates)/float64(len(rates))) + "; " + number(slices.Max(rates))
-		cells := []string{s.Scenario, s.Side, Rate.Format(median(rates)), spread, number(ratio(s, r.find(s.Scenario, "kvorum"), Rate))}
+		spread := number(slices.Min(rates)) + "; " + number(sum(rates)/float64(len(rates))) + "; " +
+			number(slices.Max(rates))
+		cells := []string{
+			s.Scenario,
+			s.Side,
+			Rate.Format(median(rates)),
+			spread,
+			number(ratio(s, r.find(s.Scenario, "kvorum"), Rate)),
+		}
 		for _, m := range []Metric{Median, P99, Slowest, Written, ServerCPU, GeneratorCPU, Idle, Others} {
 			cells = append(cells, m.Format(s.median(m)))
 		}
@@ -114,10 +125,23 @@ func (r Round) String() string {
 		label  string
 		metric Metric
 	}{
-		{"", Rate}, {"median ", Median}, {"p99 ", P99}, {"servers ", ServerCPU}, {"generator ", GeneratorCPU}, {"others ", Others},
-		{"refused ", Refused}, {"", Resident}, {"restarted ", Restarted}, {"ready after ", Ready},
-		{"loaded in ", Loading}, {"stall ", Stall}, {"connected after ", Connecting}, {"each connection ", Connection},
-		{"idle node ", IdleNode}, {"at most ", BusiestIdleNode}, {"leader of shard 0 ", IdleManager},
+		{"", Rate},
+		{"median ", Median},
+		{"p99 ", P99},
+		{"servers ", ServerCPU},
+		{"generator ", GeneratorCPU},
+		{"others ", Others},
+		{"refused ", Refused},
+		{"", Resident},
+		{"restarted ", Restarted},
+		{"ready after ", Ready},
+		{"loaded in ", Loading},
+		{"stall ", Stall},
+		{"connected after ", Connecting},
+		{"each connection ", Connection},
+		{"idle node ", IdleNode},
+		{"at most ", BusiestIdleNode},
+		{"leader of shard 0 ", IdleManager},
 	} {
 		if value, measured := r.Values[v.metric]; measured {
 			parts = append(parts, v.label+v.metric.Format(value))

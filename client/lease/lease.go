@@ -65,7 +65,8 @@ type Lease struct {
 func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Duration) (*Lease, error) {
 	ttl = cmp.Or(ttl, DefaultTTL)
 	if ttl < wire.MinTTL || ttl > wire.MaxTTL {
-		return nil, fmt.Errorf("lease: the time to live is %s: use one from %s to %d days", ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
+		return nil, fmt.Errorf("lease: the time to live is %s: use one from %s to %d days",
+			ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}
 	l := &Lease{client: c, prefix: prefix, id: rand.Text(), ttl: ttl, keys: map[string]*ownedKey{}}
 	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl), client.IdempotencyKey(l.id), client.OnlyThisCall())
@@ -108,7 +109,8 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 			wire.Comparison{Key: []byte(key), HasValue: true, Value: value})
 		if err != nil {
 			delete(l.keys, key)
-			return fmt.Errorf("%w: %v", &LostError{[]string{key}}, err) // do not wrap err: it may say "not applied", although the value was stored
+			// do not wrap err: it may say "not applied", although the value was stored
+			return fmt.Errorf("%w: %v", &LostError{[]string{key}}, err)
 		}
 	}
 	if owned == nil {
@@ -160,7 +162,8 @@ func (l *Lease) End(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		conditions, deletes := []wire.Comparison{l.exists()}, []wire.BatchOperation{{Op: "delete", Key: []byte(l.key())}}
+		conditions := []wire.Comparison{l.exists()}
+		deletes := []wire.BatchOperation{{Op: "delete", Key: []byte(l.key())}}
 		for key, owned := range l.keys {
 			conditions = append(conditions, wire.Comparison{Key: []byte(key), Revision: owned.revision})
 			deletes = append(deletes, wire.BatchOperation{Op: "delete", Key: []byte(key)})
@@ -184,7 +187,9 @@ func (l *Lease) exists() wire.Comparison {
 
 // write executes an operation if the lease exists and the conditions hold. Otherwise it returns
 // ErrEnded. It returns the key's new revision, or 0 if the reply with the revision was lost.
-func (l *Lease) write(ctx context.Context, o wire.BatchOperation, conditions ...wire.Comparison) (revision uint64, err error) {
+func (l *Lease) write(
+	ctx context.Context, o wire.BatchOperation, conditions ...wire.Comparison,
+) (revision uint64, err error) {
 	reply, err := l.transact(ctx, append(conditions, l.exists()), []wire.BatchOperation{o})
 	switch {
 	case err != nil:
@@ -197,7 +202,9 @@ func (l *Lease) write(ctx context.Context, o wire.BatchOperation, conditions ...
 	return reply.Results[0].Revision, nil
 }
 
-func (l *Lease) transact(ctx context.Context, conditions []wire.Comparison, operations []wire.BatchOperation) (wire.TransactionReply, error) {
+func (l *Lease) transact(
+	ctx context.Context, conditions []wire.Comparison, operations []wire.BatchOperation,
+) (wire.TransactionReply, error) {
 	return l.client.Transact(ctx, wire.TransactionRequest{Compare: conditions, Then: operations}, client.Once())
 }
 

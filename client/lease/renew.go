@@ -55,8 +55,14 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 			owned.renewals++
 			owned.unknown = true
 		}
-		operations[i] = wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: l.milliseconds(), IfRevision: &owned.revision,
-			IdempotencyKey: owned.idempotencyKey, IdempotencyNumber: owned.renewals}
+		operations[i] = wire.BatchOperation{
+			Op:                "expiry",
+			Key:               []byte(key),
+			TTL:               l.milliseconds(),
+			IfRevision:        &owned.revision,
+			IdempotencyKey:    owned.idempotencyKey,
+			IdempotencyNumber: owned.renewals,
+		}
 	}
 	results, err := l.client.Batch(ctx, operations, client.OnlyThisCall())
 	for i, result := range results {
@@ -75,7 +81,13 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 }
 
 func notRenewed(key string, result wire.BatchResult) error {
-	e := &client.Error{Operation: "renew", Key: key, Outcome: result.Outcome, Status: result.Status, Problem: result.Problem}
+	e := &client.Error{
+		Operation: "renew",
+		Key:       key,
+		Outcome:   result.Outcome,
+		Status:    result.Status,
+		Problem:   result.Problem,
+	}
 	if result.Problem != nil {
 		e.Code, e.Detail = result.Problem.Code, result.Problem.Detail
 	}

@@ -30,7 +30,10 @@ func ExampleAcquire() {
 
 	working, stop := context.WithCancel(ctx)
 	defer stop()
-	go func() { <-l.Lost(); stop() }()
+	go func() {
+		<-l.Lost()
+		stop()
+	}()
 	writeReport(working, l.Token())
 	// Output: written with a token: true
 }

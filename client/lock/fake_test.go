@@ -59,8 +59,10 @@ func startFake(t *testing.T, seed uint64) *fakeCluster {
 // connect returns a client that is closed when the test ends.
 func (f *fakeCluster) connect(t *testing.T, name string) *client.Client {
 	c, err := client.New(client.Config{
-		Endpoints: []string{f.url}, UserAgent: name, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
-		Dial: f.network.Dial,
+		Endpoints: []string{f.url},
+		UserAgent: name,
+		Retry:     client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
+		Dial:      f.network.Dial,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +115,10 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.travel(r)
 	w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
 	if status >= 400 {
-		code := map[int]wire.Code{http.StatusNotFound: wire.CodeNotFound, http.StatusPreconditionFailed: wire.CodePreconditionFailed}[status]
+		code := map[int]wire.Code{
+			http.StatusNotFound:           wire.CodeNotFound,
+			http.StatusPreconditionFailed: wire.CodePreconditionFailed,
+		}[status]
 		wire.NewProblem(code, "said the fake cluster").Write(w)
 		return
 	}
@@ -172,7 +177,10 @@ func (f *fakeCluster) change(kind, value string, ttl time.Duration) {
 }
 
 func (f *fakeCluster) event(kind string) string {
-	data, _ := json.Marshal(wire.KeyEvent{Entry: wire.Entry{Key: []byte("k"), Value: []byte(f.mu.value), Revision: f.mu.revision}, HasValue: kind == wire.EventPut})
+	data, _ := json.Marshal(wire.KeyEvent{
+		Entry:    wire.Entry{Key: []byte("k"), Value: []byte(f.mu.value), Revision: f.mu.revision},
+		HasValue: kind == wire.EventPut,
+	})
 	return fmt.Sprintf("event: %s\ndata: %s\n", kind, data)
 }
 

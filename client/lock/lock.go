@@ -102,10 +102,14 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 	if err := o.complete(); err != nil {
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
-	a := &attempt{Lock: &Lock{client: c, key: o.key(name), ttl: o.TTL, lost: make(chan struct{})}, holder: o.Value, wait: wait}
+	a := &attempt{
+		Lock:   &Lock{client: c, key: o.key(name), ttl: o.TTL, lost: make(chan struct{})},
+		holder: o.Value,
+		wait:   wait,
+	}
 	a.waiter = newWaiter(c, a.key, o)
 	err := a.create(ctx)
-	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || wait && errors.Is(err, ErrHeld)) {
+	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || (wait && errors.Is(err, ErrHeld))) {
 		if errors.Is(err, ErrHeld) {
 			a.waiter.awaitTurn(ctx)
 		}

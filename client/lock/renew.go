@@ -70,7 +70,7 @@ func (l *Lock) renewOnce(ctx context.Context) error {
 // to another holder.
 func (l *Lock) look(ctx context.Context) (revision uint64, err error) {
 	item, err := l.client.Get(ctx, l.key, client.Consistency(wire.Linearizable))
-	if errors.Is(err, client.ErrNotFound) || err == nil && string(item.Value) != l.value {
+	if errors.Is(err, client.ErrNotFound) || (err == nil && string(item.Value) != l.value) {
 		return 0, errLost
 	}
 	return item.Revision, err

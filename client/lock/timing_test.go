@@ -198,7 +198,8 @@ func TestWaitingIsAnnounced(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, err := Acquire(ctx, f.connect(t, "a"), "k", Options{})
-		if !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) || err.Error() != `lock "k": another process has the lock: host-7: context deadline exceeded` {
+		if !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) ||
+			err.Error() != `lock "k": another process has the lock: host-7: context deadline exceeded` {
 			t.Error(err)
 		}
 		if f.mu.writes != 1 {
@@ -213,7 +214,10 @@ func TestBadOptionsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, o := range map[string]Options{
-		"negative TTL": {TTL: -1}, "short TTL": {TTL: MinTTL - 1}, "long TTL": {TTL: wire.MaxTTL + 1}, "value": {Value: "\xff"},
+		"negative TTL": {TTL: -1},
+		"short TTL":    {TTL: MinTTL - 1},
+		"long TTL":     {TTL: wire.MaxTTL + 1},
+		"value":        {Value: "\xff"},
 	} {
 		if l, err := Acquire(t.Context(), c, "k", o); l != nil || err == nil || errors.As(err, new(*client.Error)) {
 			t.Errorf("%s: %v", name, err)
@@ -249,7 +253,12 @@ func TestShortDeadlineDoesNotSkipTheQueue(t *testing.T) {
 
 // TestKeyOfALock: clients in other languages must compute the same keys.
 func TestKeyOfALock(t *testing.T) {
-	for name, want := range map[string]string{"x": "lock:x", "app:x": "app:lock:x", "a/b:c/d": "a/b:c/lock:d", "app:": "app:lock:"} {
+	for name, want := range map[string]string{
+		"x":       "lock:x",
+		"app:x":   "app:lock:x",
+		"a/b:c/d": "a/b:c/lock:d",
+		"app:":    "app:lock:",
+	} {
 		if got := new(Options).key(name); got != want {
 			t.Errorf("%s has the key %s, want %s", name, got, want)
 		}

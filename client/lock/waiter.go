@@ -57,7 +57,12 @@ func newWaiter(c *client.Client, lockKey string, o Options) *waiter {
 	if o.Unordered {
 		return nil
 	}
-	return &waiter{client: c, prefix: lockKey + queueInfix, value: []byte(o.Value), ttl: min(max(o.TTL, minTicketTTL), maxTicketTTL)}
+	return &waiter{
+		client: c,
+		prefix: lockKey + queueInfix,
+		value:  []byte(o.Value),
+		ttl:    min(max(o.TTL, minTicketTTL), maxTicketTTL),
+	}
 }
 
 // isFirst reads the queue. It reports true if nobody is ahead, or if the queue cannot be read.
@@ -128,7 +133,8 @@ func (w *waiter) join(ctx context.Context) {
 			// Do not cancel the request with ctx. A cancelled request could still take effect, and
 			// store the ticket after leave has deleted it.
 			storing, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueTimeout)
-			_, _ = w.client.Put(storing, w.ticket, w.value, client.TTL(w.ttl)) // after an error, the next iteration tries again
+			// after an error, the next iteration tries again
+			_, _ = w.client.Put(storing, w.ticket, w.value, client.TTL(w.ttl))
 			cancel()
 			_ = pause(ctx, w.ttl/3-time.Since(begun))
 		}

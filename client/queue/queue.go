@@ -54,7 +54,8 @@ type Queue struct {
 // New makes a Queue. Nothing is created in the cluster.
 func New(c *client.Client, name string, o Options) (*Queue, error) {
 	prefix, base := namespace.Split(name)
-	if base == "" || strings.Contains(prefix, "queue:") { // with "queue:" in the prefix, this queue's keys could look like jobs of another queue
+	// with "queue:" in the prefix, this queue's keys could look like jobs of another queue
+	if base == "" || strings.Contains(prefix, "queue:") {
 		return nil, fmt.Errorf(`queue %q: use a name such as mail or app:mail, without "queue:" in it`, name)
 	}
 	if o.Visibility == 0 {
@@ -92,7 +93,11 @@ func (q *Queue) takeFirst(ctx context.Context) (*Job, error) {
 		}
 		taken[strings.TrimPrefix(claim.Key, q.claims)] = true
 	}
-	for item, err := range q.client.List(ctx, client.ListOptions{Prefix: q.jobs, Consistency: wire.Linearizable, PageSize: len(taken) + 10}) {
+	for item, err := range q.client.List(ctx, client.ListOptions{
+		Prefix:      q.jobs,
+		Consistency: wire.Linearizable,
+		PageSize:    len(taken) + 10,
+	}) {
 		if err != nil {
 			return nil, err
 		}
@@ -156,7 +161,8 @@ func (q *Queue) take(ctx context.Context, id string) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, there, err := q.read(ctx, id) // read after taking the lock, because another worker may have finished the job meanwhile
+	// read after taking the lock, because another worker may have finished the job meanwhile
+	value, there, err := q.read(ctx, id)
 	if there {
 		return &Job{ID: id, Value: value, queue: q, claim: claim}, nil
 	}

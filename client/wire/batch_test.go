@@ -51,13 +51,17 @@ func TestBatchOperationRefusesWhatCouldBeMeantOtherwise(t *testing.T) {
 		}
 	}
 	revision := uint64(7)
-	for _, o := range []BatchOperation{{Op: "put", Key: []byte("k"), Value: []byte{}}, {Op: "delete", Key: []byte{0xff}, IfRevision: &revision}} {
+	for _, o := range []BatchOperation{
+		{Op: "put", Key: []byte("k"), Value: []byte{}},
+		{Op: "delete", Key: []byte{0xff}, IfRevision: &revision},
+	} {
 		raw, err := json.Marshal(o)
 		var back BatchOperation
 		if err == nil {
 			err = json.Unmarshal(raw, &back)
 		}
-		if err != nil || back.Op != o.Op || string(back.Key) != string(o.Key) || !reflect.DeepEqual(back.IfRevision, o.IfRevision) {
+		if err != nil || back.Op != o.Op || string(back.Key) != string(o.Key) ||
+			!reflect.DeepEqual(back.IfRevision, o.IfRevision) {
 			t.Errorf("%+v: %s gave %+v, %v", o, raw, back, err)
 		}
 	}
@@ -79,10 +83,12 @@ func TestBatchOperationFields(t *testing.T) {
 		`{"":1}`:                                 `field "" is unknown`,
 		`{"op":5}`:                               `field "op" holds a JSON number: want text in quotes`,
 		`{"op":"put","key":"k","value":{"a":1}}`: `field "value" holds a JSON object: want text in quotes`,
-		`{"op":"put","key":"k","value":"v","if_absent":1}`:     `field "if_absent" holds a JSON number: want true or false`,
-		`{"op":"put","key":"k","value":"v","if_revision":-1}`:  `field "if_revision" holds a JSON number -1: want a whole number from 0`,
-		`{"op":"put","key":"k","value":"v","if_revision":1.5}`: `field "if_revision" holds a JSON number 1.5: want a whole number from 0`,
-		`{"op":"put","` + strings.Repeat("x", 100) + `":1}`:    `xxx..." is unknown`,
+		`{"op":"put","key":"k","value":"v","if_absent":1}`: `field "if_absent" holds a JSON number: want true or false`,
+		`{"op":"put","key":"k","value":"v","if_revision":-1}`: `field "if_revision" holds a JSON number -1: ` +
+			`want a whole number from 0`,
+		`{"op":"put","key":"k","value":"v","if_revision":1.5}`: `field "if_revision" holds a JSON number 1.5: ` +
+			`want a whole number from 0`,
+		`{"op":"put","` + strings.Repeat("x", 100) + `":1}`: `xxx..." is unknown`,
 	} {
 		var o BatchOperation
 		if err := json.Unmarshal([]byte(line), &o); err == nil || !strings.Contains(err.Error(), want) {
@@ -95,8 +101,14 @@ func TestBatchOperationFields(t *testing.T) {
 // same to encoding/json, and is read back as it was written.
 func FuzzBatchOperation(f *testing.F) {
 	for _, line := range []string{
-		`{"op":"put","key":"k","value":"v","if_revision":3,"idempotency_key":"i"}`, `{"op":"put","key_base64":"/w==","value_base64":"AA=="}`,
-		`{"op":"delete","key":"k","if_present":true}`, `{"op":"get","key":"k","Key":"l"}`, `{"op":"get","key":"k","key":"l"}`, `{"op":"get","k\u0065y":"k"}`, `null`, `{"op":"get"}{}`,
+		`{"op":"put","key":"k","value":"v","if_revision":3,"idempotency_key":"i"}`,
+		`{"op":"put","key_base64":"/w==","value_base64":"AA=="}`,
+		`{"op":"delete","key":"k","if_present":true}`,
+		`{"op":"get","key":"k","Key":"l"}`,
+		`{"op":"get","key":"k","key":"l"}`,
+		`{"op":"get","k\u0065y":"k"}`,
+		`null`,
+		`{"op":"get"}{}`,
 	} {
 		f.Add([]byte(line))
 	}
@@ -118,7 +130,8 @@ func FuzzBatchOperation(f *testing.F) {
 			t.Fatalf("%s: %d names, but %d different ones", line, len(names), len(fields))
 		}
 		var lax batchOperationJSON
-		if err := json.Unmarshal(line, &lax); err != nil || lax.Op != o.Op || lax.IfAbsent != o.IfAbsent || lax.IfPresent != o.IfPresent || lax.IdempotencyKey != nil && *lax.IdempotencyKey != o.IdempotencyKey {
+		if err := json.Unmarshal(line, &lax); err != nil || lax.Op != o.Op || lax.IfAbsent != o.IfAbsent ||
+			lax.IfPresent != o.IfPresent || (lax.IdempotencyKey != nil && *lax.IdempotencyKey != o.IdempotencyKey) {
 			t.Fatalf("%s: took %+v, encoding/json %+v (%v)", line, o, lax, err)
 		}
 		raw, err := json.Marshal(o)
@@ -126,7 +139,8 @@ func FuzzBatchOperation(f *testing.F) {
 		if err == nil {
 			err = json.Unmarshal(raw, &back)
 		}
-		if err != nil || !bytes.Equal(back.Key, o.Key) || !bytes.Equal(back.Value, o.Value) || back.Op != o.Op || !reflect.DeepEqual(back.IfRevision, o.IfRevision) {
+		if err != nil || !bytes.Equal(back.Key, o.Key) || !bytes.Equal(back.Value, o.Value) || back.Op != o.Op ||
+			!reflect.DeepEqual(back.IfRevision, o.IfRevision) {
 			t.Fatalf("%s: %+v was written as %s and read as %+v (%v)", line, o, raw, back, err)
 		}
 	})
@@ -160,7 +174,12 @@ func fieldNames(object []byte) (names []string) {
 }
 
 func BenchmarkBatchOperation(b *testing.B) {
-	line, err := json.Marshal(BatchOperation{Op: "put", Key: []byte("user:a"), Value: bytes.Repeat([]byte("v"), 100), IdempotencyKey: "import-12345"})
+	line, err := json.Marshal(BatchOperation{
+		Op:             "put",
+		Key:            []byte("user:a"),
+		Value:          bytes.Repeat([]byte("v"), 100),
+		IdempotencyKey: "import-12345",
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -181,18 +200,23 @@ func TestNumericComparisons(t *testing.T) {
 		var c Comparison
 		text := `{"key":"k",` + fields + `}`
 		err := json.Unmarshal([]byte(text), &c)
-		if again, _ := json.Marshal(c); (err == nil) != ok || ok && string(again) != text {
+		if again, _ := json.Marshal(c); (err == nil) != ok || (ok && string(again) != text) {
 			t.Errorf("%s became %s: %v", text, again, err)
 		}
 	}
 }
 
 func TestFieldOfAnotherOperationIsNotDropped(t *testing.T) {
-	for _, o := range []BatchOperation{{Op: "increment", Value: []byte("5")}, {Op: "delete", Value: []byte("old")}, {Op: "put", By: 5}} {
+	for _, o := range []BatchOperation{
+		{Op: "increment", Value: []byte("5")},
+		{Op: "delete", Value: []byte("old")},
+		{Op: "put", By: 5},
+	} {
 		o.Key = []byte("k")
 		marshaled, _ := json.Marshal(o)
 		for _, line := range [][]byte{marshaled, o.AppendLine(nil)} {
-			if err := json.Unmarshal(line, new(BatchOperation)); err == nil || !strings.Contains(err.Error(), "only a") {
+			err := json.Unmarshal(line, new(BatchOperation))
+			if err == nil || !strings.Contains(err.Error(), "only a") {
 				t.Errorf("%+v was sent as %s: %v", o, line, err)
 			}
 		}

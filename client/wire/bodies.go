@@ -137,14 +137,16 @@ type Member struct {
 type Table struct {
 	Cluster string `json:"cluster"`
 	// ID distinguishes clusters that have the same name. It is "" until the node knows it.
-	ID           string             `json:"id,omitempty"`
-	Epoch        uint64             `json:"epoch"`
-	Version      uint64             `json:"version"`
-	SlotFunction string             `json:"slot_function"`       // as chosen when the cluster was created: last-byte or hash
-	ShardCount   uint32             `json:"shard_count"`         // the number of shards when the cluster was created
-	Slots        []Shard            `json:"slots"`               // the owning shard of each of the 256 slots; for a divided slot, the owner of bucket 0
-	Divisions    []Division         `json:"divisions,omitempty"` // the owners of the buckets of slots that are divided among several shards
-	Shards       map[Shard][]Member `json:"shards"`              // the voters of each shard
+	ID           string `json:"id,omitempty"`
+	Epoch        uint64 `json:"epoch"`
+	Version      uint64 `json:"version"`
+	SlotFunction string `json:"slot_function"` // as chosen when the cluster was created: last-byte or hash
+	ShardCount   uint32 `json:"shard_count"`   // the number of shards when the cluster was created
+	// the owning shard of each of the 256 slots; for a divided slot, the owner of bucket 0
+	Slots []Shard `json:"slots"`
+	// the owners of the buckets of slots that are divided among several shards
+	Divisions []Division         `json:"divisions,omitempty"`
+	Shards    map[Shard][]Member `json:"shards"` // the voters of each shard
 	// ReadReplicas lists, for each shard, the read replicas that have caught up. They do not vote.
 	ReadReplicas map[Shard][]Member `json:"read_replicas,omitempty"`
 	Nodes        []Node             `json:"nodes,omitempty"`
@@ -256,18 +258,19 @@ type SplitReply struct {
 
 // NodeStatus is the status that one replica reports about itself.
 type NodeStatus struct {
-	Node          string       `json:"node"`
-	Cluster       string       `json:"cluster"`
-	Shard         Shard        `json:"shard"`
-	Role          string       `json:"role"` // leader, follower, candidate, stopped
-	Leader        string       `json:"leader,omitempty"`
-	Term          uint64       `json:"term"`
-	CommitIndex   uint64       `json:"commit_index"`
-	AppliedIndex  uint64       `json:"applied_index"`
-	LastLogIndex  uint64       `json:"last_log_index"`
-	SnapshotIndex uint64       `json:"snapshot_index"`
-	ReplicaID     string       `json:"replica_id"`    // the replica's id in Raft
-	Configuration ShardMembers `json:"configuration"` // the members according to the log entries that this replica has applied
+	Node          string `json:"node"`
+	Cluster       string `json:"cluster"`
+	Shard         Shard  `json:"shard"`
+	Role          string `json:"role"` // leader, follower, candidate, stopped
+	Leader        string `json:"leader,omitempty"`
+	Term          uint64 `json:"term"`
+	CommitIndex   uint64 `json:"commit_index"`
+	AppliedIndex  uint64 `json:"applied_index"`
+	LastLogIndex  uint64 `json:"last_log_index"`
+	SnapshotIndex uint64 `json:"snapshot_index"`
+	ReplicaID     string `json:"replica_id"` // the replica's id in Raft
+	// the members according to the log entries that this replica has applied
+	Configuration ShardMembers `json:"configuration"`
 	// NeedsSplitSnapshot is true if the shard was created by a split and this replica has no
 	// snapshot yet.
 	NeedsSplitSnapshot bool `json:"needs_part,omitempty"`

@@ -125,7 +125,15 @@ type batchOperationJSON struct {
 
 // MarshalJSON writes keys and values as text if they are valid UTF-8, and otherwise in base64.
 func (o BatchOperation) MarshalJSON() ([]byte, error) {
-	j := batchOperationJSON{Op: o.Op, IfAbsent: o.IfAbsent, IfPresent: o.IfPresent, Min: o.Min, Max: o.Max, Revision: o.Revision, BaseRevision: o.BaseRevision}
+	j := batchOperationJSON{
+		Op:           o.Op,
+		IfAbsent:     o.IfAbsent,
+		IfPresent:    o.IfPresent,
+		Min:          o.Min,
+		Max:          o.Max,
+		Revision:     o.Revision,
+		BaseRevision: o.BaseRevision,
+	}
 	if o.IdempotencyKey != "" {
 		j.IdempotencyKey = &o.IdempotencyKey
 	}
@@ -157,7 +165,10 @@ func (o *BatchOperation) sendsValue() bool {
 func (o *BatchOperation) sendsBy() bool { return o.Op == "increment" || o.By != 0 }
 
 // batchFields are the names of batchOperationJSON's fields.
-var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "base_revision"}
+var batchFields = [...]string{
+	"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms",
+	"expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "base_revision",
+}
 
 // UnmarshalJSON is the inverse of MarshalJSON. It rejects ambiguous input, so that a conditional
 // write never silently becomes unconditional, and no value is silently replaced by another. These
@@ -173,7 +184,15 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	if err := j.validate(); err != nil {
 		return err
 	}
-	*o = BatchOperation{Op: j.Op, IfAbsent: j.IfAbsent, IfPresent: j.IfPresent, Min: j.Min, Max: j.Max, Revision: j.Revision, BaseRevision: j.BaseRevision}
+	*o = BatchOperation{
+		Op:           j.Op,
+		IfAbsent:     j.IfAbsent,
+		IfPresent:    j.IfPresent,
+		Min:          j.Min,
+		Max:          j.Max,
+		Revision:     j.Revision,
+		BaseRevision: j.BaseRevision,
+	}
 	if j.IdempotencyKey != nil {
 		o.IdempotencyKey = *j.IdempotencyKey
 	}
@@ -220,7 +239,8 @@ func (j *batchOperationJSON) validate() error {
 	case j.TTL != nil && j.ExpiresAt != nil:
 		return errTwoExpiries
 	case j.TTL != nil && (*j.TTL == 0 || *j.TTL > uint64(MaxTTL/time.Millisecond)):
-		return fmt.Errorf("ttl_ms is from 1 to %d; leave it out for a key that does not expire", MaxTTL/time.Millisecond)
+		return fmt.Errorf("ttl_ms is from 1 to %d; leave it out for a key that does not expire",
+			MaxTTL/time.Millisecond)
 	case j.Op != "increment" && (j.By != nil || j.Min != nil || j.Max != nil):
 		return errors.New("only an increment takes by, min and max")
 	case j.Op == "restore" && (j.Revision == 0 || j.BaseRevision < j.Revision):
@@ -248,8 +268,17 @@ type batchResultJSON struct {
 }
 
 func (r *BatchResult) withoutValue() batchResultJSON {
-	return batchResultJSON{Index: r.Index, Status: r.Status, Outcome: r.Outcome, Revision: r.Revision, Problem: r.Problem,
-		TTL: r.TTL, ExpiresAt: deadlineField(r.ExpiresAt), Replayed: r.Replayed, Receipt: r.Receipt}
+	return batchResultJSON{
+		Index:     r.Index,
+		Status:    r.Status,
+		Outcome:   r.Outcome,
+		Revision:  r.Revision,
+		Problem:   r.Problem,
+		TTL:       r.TTL,
+		ExpiresAt: deadlineField(r.ExpiresAt),
+		Replayed:  r.Replayed,
+		Receipt:   r.Receipt,
+	}
 }
 
 // MarshalJSON writes the value as text if it is valid UTF-8, and otherwise in base64.
@@ -268,7 +297,14 @@ func (r *BatchResult) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	*r = BatchResult{Index: j.Index, Status: j.Status, Outcome: j.Outcome, Revision: j.Revision, Problem: j.Problem, HasValue: j.Value != nil || j.ValueBase64 != nil}
+	*r = BatchResult{
+		Index:    j.Index,
+		Status:   j.Status,
+		Outcome:  j.Outcome,
+		Revision: j.Revision,
+		Problem:  j.Problem,
+		HasValue: j.Value != nil || j.ValueBase64 != nil,
+	}
 	r.TTL, r.Replayed, r.Receipt = j.TTL, j.Replayed, j.Receipt
 	if r.ExpiresAt, err = parseDeadlineField(j.ExpiresAt); err != nil {
 		return err

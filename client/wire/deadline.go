@@ -17,7 +17,8 @@ var errTwoExpiries = errors.New("ttl_ms and expires_at exclude each other: give 
 func ParseDeadline(text string) (time.Time, error) {
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("expires_at %.40q is not a time with a zone (RFC 3339): use one such as 2030-01-31T18:00:00Z", text)
+		return time.Time{}, fmt.Errorf(
+			"expires_at %.40q is not a time with a zone (RFC 3339): use one such as 2030-01-31T18:00:00Z", text)
 	}
 	if err := CheckDeadline(t); err != nil {
 		return time.Time{}, err
@@ -29,7 +30,8 @@ func ParseDeadline(text string) (time.Time, error) {
 // come from a variable that was never set. Other times in the past are valid.
 func CheckDeadline(t time.Time) error {
 	if t.Before(time.UnixMilli(1)) || !t.Before(time.UnixMilli(lastDeadline+1)) {
-		return fmt.Errorf("expires_at is %s: use a time after the start of 1970 and before the year 10000", FormatDeadline(t))
+		return fmt.Errorf("expires_at is %s: use a time after the start of 1970 and before the year 10000",
+			FormatDeadline(t))
 	}
 	return nil
 }

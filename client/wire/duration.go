@@ -20,7 +20,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	// This counts one hour of each day; the other 23 hours are added below.
 	withRest, errRest := time.ParseDuration(days + "h" + rest)
 	const otherHours = 23
-	if cmp.Or(errDays, errRest) != nil || strings.Trim(days, "+-.0123456789") != "" || asHours.Abs() > (math.MaxInt64-withRest.Abs())/otherHours {
+	if cmp.Or(errDays, errRest) != nil || strings.Trim(days, "+-.0123456789") != "" ||
+		asHours.Abs() > (math.MaxInt64-withRest.Abs())/otherHours {
 		return 0, fmt.Errorf("invalid duration %q", text)
 	}
 	return withRest + otherHours*asHours, nil

@@ -8,7 +8,8 @@ import (
 // TestEmptyValueInBase64IsAValue: some clients send all values in base64.
 func TestEmptyValueInBase64IsAValue(t *testing.T) {
 	var put BatchOperation
-	if err := json.Unmarshal([]byte(`{"op":"put","key":"k","value_base64":""}`), &put); err != nil || len(put.Value) > 0 {
+	err := json.Unmarshal([]byte(`{"op":"put","key":"k","value_base64":""}`), &put)
+	if err != nil || len(put.Value) > 0 {
 		t.Errorf("put: %q, %v", put.Value, err)
 	}
 	var comparison Comparison

@@ -18,8 +18,9 @@ const (
 	HeaderIndex = "Kvorum-Index"
 	// HeaderConsistency says how a read was served: "linearizable; leader", "linearizable;
 	// follower", "bounded; follower", "stale; leader", and so on.
-	HeaderConsistency    = "Kvorum-Consistency"
-	HeaderCluster        = "Kvorum-Cluster"  // the cluster's id; if a request carries it, any other cluster refuses the request
+	HeaderConsistency = "Kvorum-Consistency"
+	// the cluster's id; if a request carries it, any other cluster refuses the request
+	HeaderCluster        = "Kvorum-Cluster"
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
 	// HeaderReplayed is "true" if the reply is the stored reply to an earlier request with the same
 	// Idempotency-Key.

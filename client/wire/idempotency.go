@@ -7,7 +7,8 @@ import (
 )
 
 // ErrIdempotencyKey is the error for an invalid idempotency key. Its text states the rules.
-var ErrIdempotencyKey = fmt.Errorf("an idempotency key is 1 to %d visible ASCII characters, without spaces and double quotes", MaxIdempotencyKeyBytes)
+var ErrIdempotencyKey = fmt.Errorf(
+	"an idempotency key is 1 to %d visible ASCII characters, without spaces and double quotes", MaxIdempotencyKeyBytes)
 
 // CheckIdempotencyKey refuses what cannot be an idempotency key.
 func CheckIdempotencyKey(key string) error {
@@ -36,7 +37,8 @@ func ParseIdempotencyKey(value string) (string, error) {
 	case quoted && strings.Contains(key, `\`):
 		return "", errors.New(`a quoted Idempotency-Key takes no backslash: use another key`)
 	case !quoted && strings.Contains(key, ","): // a proxy may join two header lines with a comma
-		return "", errors.New("the Idempotency-Key has a comma, which separates two keys: send one; a key with a comma goes in double quotes")
+		return "", errors.New("the Idempotency-Key has a comma, which separates two keys: send one; " +
+			"a key with a comma goes in double quotes")
 	}
 	return key, CheckIdempotencyKey(key)
 }

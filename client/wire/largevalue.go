@@ -29,7 +29,7 @@ func (r BatchResult) WriteTo(out io.Writer) (int64, error) {
 
 // IsLarge reports whether the event should be written with WriteTo.
 func (e KeyEvent) IsLarge() bool {
-	return len(e.Value) >= LargeValue || e.Previous != nil && len(e.Previous.Value) >= LargeValue
+	return len(e.Value) >= LargeValue || (e.Previous != nil && len(e.Previous.Value) >= LargeValue)
 }
 
 // WriteTo is Entry.WriteTo for an event.

@@ -21,7 +21,14 @@ func readObject(text []byte, into any, known []string) error {
 	err := json.Unmarshal(text, into)
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) && wrong.Field != "" { // reword the error so that it does not mention Go types
-		want := map[string]string{"string": "text in quotes", "bool": "true or false", "uint32": "a whole number from 0", "wire.Shard": "a whole number from 0", "uint64": "a whole number from 0", "int64": "a whole number"}[wrong.Type.String()]
+		want := map[string]string{
+			"string":     "text in quotes",
+			"bool":       "true or false",
+			"uint32":     "a whole number from 0",
+			"wire.Shard": "a whole number from 0",
+			"uint64":     "a whole number from 0",
+			"int64":      "a whole number",
+		}[wrong.Type.String()]
 		if wrong.Type.Kind() == reflect.Slice {
 			want = "a list, [...]"
 		}
@@ -39,7 +46,10 @@ func ParseEntry(line []byte) (Entry, error) {
 		return Entry{}, errors.New("not valid Unicode: give bytes that are not text as key_base64 and value_base64")
 	}
 	var j entryJSON
-	if err := readObject(line, &j, []string{"key", "key_base64", "value", "value_base64", "revision", "ttl_ms", "expires_at"}); err != nil {
+	err := readObject(line, &j, []string{
+		"key", "key_base64", "value", "value_base64", "revision", "ttl_ms", "expires_at",
+	})
+	if err != nil {
 		return Entry{}, err
 	}
 	if j.Value == nil && j.ValueBase64 == nil {

@@ -5,12 +5,13 @@ import "time"
 // PlacementPlan is the reply of GET /v1/cluster/plan: where replicas are, and how they and leaders
 // will move.
 type PlacementPlan struct {
-	Nodes   []PlacementNode  `json:"nodes"`
-	Shards  []PlacementShard `json:"shards"` // only the shards that have a leader
-	Steps   []PlacementStep  `json:"steps"`
-	Blocked []string         `json:"blocked,omitempty"` // for people: what the cluster cannot fix on its own, and what would help
-	Bytes   int64            `json:"bytes"`             // the amount of data that the steps will copy between nodes
-	Copies  []ReplicaCopy    `json:"copies,omitempty"`  // the replicas that are being copied now
+	Nodes  []PlacementNode  `json:"nodes"`
+	Shards []PlacementShard `json:"shards"` // only the shards that have a leader
+	Steps  []PlacementStep  `json:"steps"`
+	// for people: what the cluster cannot fix on its own, and what would help
+	Blocked []string      `json:"blocked,omitempty"`
+	Bytes   int64         `json:"bytes"`            // the amount of data that the steps will copy between nodes
+	Copies  []ReplicaCopy `json:"copies,omitempty"` // the replicas that are being copied now
 	// AutomaticSplits lists the automatic splits of the last few minutes that the current leader of
 	// shard 0 knows about.
 	AutomaticSplits []AutomaticSplit `json:"automatic_splits,omitempty"`

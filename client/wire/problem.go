@@ -83,30 +83,36 @@ var Codes = map[Code]CodeRow{
 	CodeKeyTooLong:         {http.StatusRequestURITooLong, NotApplied, "The key is too long", 0},
 	CodeMisdirected:        {http.StatusMisdirectedRequest, NotApplied, "Another replica must answer this", 0},
 	// between nodes only: see Error.MovedTo
-	CodeSlotMoved:           {http.StatusMisdirectedRequest, NotApplied, "Another shard has the key now", 0},
-	CodeIdempotencyMismatch: {http.StatusUnprocessableEntity, NotApplied, "The Idempotency-Key was used for another request", 0},
-	CodeIdempotencyFull:     {http.StatusTooManyRequests, NotApplied, "Too many recent writes under an Idempotency-Key", 10},
-	CodeIdempotencyPassed:   {http.StatusConflict, Unknown, "A write with a higher idempotency number was executed", 0},
-	CodeIdempotencyGap:      {http.StatusConflict, NotApplied, "The previous write of the sequence was not executed", 0},
-	CodeOverloaded:          {http.StatusTooManyRequests, NotApplied, "Too many requests in flight", 1},
-	CodeInternal:            {http.StatusInternalServerError, Unknown, "The server failed", 0},
-	CodeNoLeader:            {http.StatusServiceUnavailable, NotApplied, "The shard has no leader at the moment", 1},
-	CodeNotReady:            {http.StatusServiceUnavailable, NotApplied, "The replica is not ready", 1},
-	CodeWrongCluster:        {http.StatusServiceUnavailable, NotApplied, "The request is for another cluster", 1},
-	CodeDraining:            {http.StatusServiceUnavailable, NotApplied, "The node is shutting down", 1},
-	CodeDiskStalled:         {http.StatusServiceUnavailable, NotApplied, "The disk does not answer", 1},
-	CodeReadTimeout:         {http.StatusServiceUnavailable, NotApplied, "The read could not be confirmed in time", 1},
-	CodeUnreachable:         {http.StatusServiceUnavailable, NotApplied, "No replica of the shard could be reached", 1},
-	CodeUnknownOutcome:      {http.StatusGatewayTimeout, Unknown, "The outcome is unknown", 0},
-	CodeDiskFull:            {http.StatusInsufficientStorage, NotApplied, "The disk is full", 0},
-	CodeForeignPage:         {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
-	CodeForeignHost:         {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
-	CodeContent:             {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not supported", 0},
-	CodeLengthRequired:      {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
-	CodeNotImplemented:      {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
-	CodeBackupDisturbed:     {http.StatusServiceUnavailable, NotApplied, "Concurrent writes kept the backup from starting", 1},
-	CodeSnapshotDisturbed:   {http.StatusServiceUnavailable, NotApplied, "The keys of the snapshot kept changing", 1},
-	CodeWatchGap:            {http.StatusGone, NotApplied, "The changes since this position are not kept", 0},
+	CodeSlotMoved: {http.StatusMisdirectedRequest, NotApplied, "Another shard has the key now", 0},
+	CodeIdempotencyMismatch: {
+		http.StatusUnprocessableEntity, NotApplied, "The Idempotency-Key was used for another request", 0,
+	},
+	CodeIdempotencyFull: {
+		http.StatusTooManyRequests, NotApplied, "Too many recent writes under an Idempotency-Key", 10,
+	},
+	CodeIdempotencyPassed: {http.StatusConflict, Unknown, "A write with a higher idempotency number was executed", 0},
+	CodeIdempotencyGap:    {http.StatusConflict, NotApplied, "The previous write of the sequence was not executed", 0},
+	CodeOverloaded:        {http.StatusTooManyRequests, NotApplied, "Too many requests in flight", 1},
+	CodeInternal:          {http.StatusInternalServerError, Unknown, "The server failed", 0},
+	CodeNoLeader:          {http.StatusServiceUnavailable, NotApplied, "The shard has no leader at the moment", 1},
+	CodeNotReady:          {http.StatusServiceUnavailable, NotApplied, "The replica is not ready", 1},
+	CodeWrongCluster:      {http.StatusServiceUnavailable, NotApplied, "The request is for another cluster", 1},
+	CodeDraining:          {http.StatusServiceUnavailable, NotApplied, "The node is shutting down", 1},
+	CodeDiskStalled:       {http.StatusServiceUnavailable, NotApplied, "The disk does not answer", 1},
+	CodeReadTimeout:       {http.StatusServiceUnavailable, NotApplied, "The read could not be confirmed in time", 1},
+	CodeUnreachable:       {http.StatusServiceUnavailable, NotApplied, "No replica of the shard could be reached", 1},
+	CodeUnknownOutcome:    {http.StatusGatewayTimeout, Unknown, "The outcome is unknown", 0},
+	CodeDiskFull:          {http.StatusInsufficientStorage, NotApplied, "The disk is full", 0},
+	CodeForeignPage:       {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
+	CodeForeignHost:       {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
+	CodeContent:           {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not supported", 0},
+	CodeLengthRequired:    {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
+	CodeNotImplemented:    {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
+	CodeBackupDisturbed: {
+		http.StatusServiceUnavailable, NotApplied, "Concurrent writes kept the backup from starting", 1,
+	},
+	CodeSnapshotDisturbed: {http.StatusServiceUnavailable, NotApplied, "The keys of the snapshot kept changing", 1},
+	CodeWatchGap:          {http.StatusGone, NotApplied, "The changes since this position are not kept", 0},
 	// This code appears only at the end of a watch stream.
 	CodeWatchSlow:           {http.StatusServiceUnavailable, NotApplied, "The changes were read too slowly", 0},
 	CodeLocked:              {http.StatusServiceUnavailable, NotApplied, "A transaction holds the key", 1},
@@ -126,7 +132,8 @@ var Codes = map[Code]CodeRow{
 // code with the outcome Unknown.
 func (c Code) IsTemporary() bool {
 	status := Codes[c].Status
-	return c == CodeOverloaded || c == CodeTransactionConflict || status == http.StatusServiceUnavailable || status == http.StatusInsufficientStorage
+	return c == CodeOverloaded || c == CodeTransactionConflict || status == http.StatusServiceUnavailable ||
+		status == http.StatusInsufficientStorage
 }
 
 // Problem is the body of every error reply (RFC 9457, application/problem+json). Detail says what
@@ -152,7 +159,14 @@ type Problem struct {
 // NewProblem fills a Problem from the table.
 func NewProblem(code Code, detail string) Problem {
 	row := Codes[code]
-	return Problem{Type: "urn:kvorum:problem:" + string(code), Title: row.Title, Status: row.Status, Detail: detail, Code: code, Outcome: row.Outcome}
+	return Problem{
+		Type:    "urn:kvorum:problem:" + string(code),
+		Title:   row.Title,
+		Status:  row.Status,
+		Detail:  detail,
+		Code:    code,
+		Outcome: row.Outcome,
+	}
 }
 
 // ContentTypeProblem is the Content-Type of a reply with a Problem.

@@ -72,10 +72,18 @@ func (c Comparison) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON is the inverse of MarshalJSON. It rejects unknown, duplicated and null fields.
 func (c *Comparison) UnmarshalJSON(b []byte) error {
 	var j comparisonJSON
-	if err := readObject(b, &j, []string{"key", "key_base64", "absent", "present", "revision", "value", "value_base64", "greater", "less"}); err != nil {
+	if err := readObject(b, &j, []string{
+		"key", "key_base64", "absent", "present", "revision", "value", "value_base64", "greater", "less",
+	}); err != nil {
 		return fmt.Errorf("comparison: %w", err)
 	}
-	*c = Comparison{Absent: j.Absent, Present: j.Present, HasValue: j.Value != nil || j.ValueBase64 != nil, Greater: j.Greater, Less: j.Less}
+	*c = Comparison{
+		Absent:   j.Absent,
+		Present:  j.Present,
+		HasValue: j.Value != nil || j.ValueBase64 != nil,
+		Greater:  j.Greater,
+		Less:     j.Less,
+	}
 	given := 0
 	for _, is := range []bool{c.Absent, c.Present, j.Revision != nil, c.HasValue, c.Greater != nil, c.Less != nil} {
 		if is {
@@ -83,7 +91,8 @@ func (c *Comparison) UnmarshalJSON(b []byte) error {
 		}
 	}
 	if given != 1 {
-		return errors.New("a comparison needs one of absent, present, revision, value, greater and less: for two conditions on a key write two comparisons")
+		return errors.New("a comparison needs one of absent, present, revision, value, greater and less: " +
+			"for two conditions on a key write two comparisons")
 	}
 	if j.Revision != nil {
 		if c.Revision = *j.Revision; c.Revision == 0 {

@@ -7,8 +7,20 @@ import (
 
 func TestLoneSurrogatesAreRefused(t *testing.T) {
 	for line, want := range map[string]bool{
-		`"\ud800"`: true, `"\udc00"`: true, `"\ud83d\ude00"`: false, `"\ud83d\ud83d"`: true, `"\ud83dx"`: true, `"\\ud800"`: false, `"\\\ud800"`: true,
-		`"\uD83D\uDE00\uDE00"`: true, `"a\u0041"`: false, `"\n\t\""`: false, `"\u`: false, ``: false, `\`: false, `"\ud83d\u0041"`: true,
+		`"\ud800"`:             true,
+		`"\udc00"`:             true,
+		`"\ud83d\ude00"`:       false,
+		`"\ud83d\ud83d"`:       true,
+		`"\ud83dx"`:            true,
+		`"\\ud800"`:            false,
+		`"\\\ud800"`:           true,
+		`"\uD83D\uDE00\uDE00"`: true,
+		`"a\u0041"`:            false,
+		`"\n\t\""`:             false,
+		`"\u`:                  false,
+		``:                     false,
+		`\`:                    false,
+		`"\ud83d\u0041"`:       true,
 	} {
 		if got := loneSurrogate([]byte(line)); got != want {
 			t.Errorf("%s: %v, want %v", line, got, want)
@@ -34,7 +46,8 @@ func TestAmbiguousEntriesAreRefused(t *testing.T) {
 		`[]`: "want one object",
 	} {
 		entry, err := ParseEntry([]byte(line))
-		if want == "" && (err != nil || len(entry.Key) != 1) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && (err != nil || len(entry.Key) != 1)) ||
+			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: %+v, %v, want %q", line, entry, err, want)
 		}
 	}

@@ -17,5 +17,7 @@ func (t *Table) ReplicasInZone(shard Shard, zone string) []Member {
 	if zone == "" {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Concat(t.Shards[shard], t.ReadReplicas[shard]), func(m Member) bool { return t.ZoneOf(m.ID) != zone })
+	return slices.DeleteFunc(slices.Concat(t.Shards[shard], t.ReadReplicas[shard]), func(m Member) bool {
+		return t.ZoneOf(m.ID) != zone
+	})
 }

@@ -23,12 +23,15 @@ func advice(err error, line commandLine) string {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "; this server speaks plain HTTP: write http:// in place of https://"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "; name the authority of the server's certificate with --ca-cert ('" + commandText([]string{"secret", "ca", "FILE"}) + "' prints that of a secret)"
+		return "; name the authority of the server's certificate with --ca-cert ('" +
+			commandText([]string{"secret", "ca", "FILE"}) + "' prints that of a secret)"
 	case e.Code == wire.CodeUnauthorized:
-		return "; this command takes its token from --token-file, KVORUM_TOKEN or --secret-file, and sends none over plain HTTP to another machine"
+		return "; this command takes its token from --token-file, KVORUM_TOKEN or --secret-file, and sends none over " +
+			"plain HTTP to another machine"
 	case e.Status == 0 && e.Outcome == wire.NotApplied && errors.Is(err, client.ErrUnavailable):
 		if strings.HasSuffix(e.Detail, " "+defaultAddress) {
-			return "; is a node running there? give another address with --endpoint, or start one with '" + commandText([]string{"dev"}) + "'"
+			return "; is a node running there? give another address with --endpoint, or start one with '" +
+				commandText([]string{"dev"}) + "'"
 		}
 		return "; is a node running there? start the cluster's nodes, or give another address with --endpoint"
 	}

@@ -16,9 +16,15 @@ func TestAdviceNamesTheFlagsForCredentials(t *testing.T) {
 	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		wire.Errorf(wire.CodeUnauthorized, "no token").Problem().Write(w)
 	})
-	for flag, server := range map[string]*httptest.Server{"--token-file": httptest.NewServer(refuse), "--ca-cert": httptest.NewTLSServer(refuse)} {
+	for flag, server := range map[string]*httptest.Server{
+		"--token-file": httptest.NewServer(refuse),
+		"--ca-cert":    httptest.NewTLSServer(refuse),
+	} {
 		defer server.Close()
-		_, err := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}, Retry: client.RetryPolicy{MaxAttempts: 1}}).Get(t.Context(), "key")
+		_, err := testcluster.Connect(t, client.Config{
+			Endpoints: []string{server.URL},
+			Retry:     client.RetryPolicy{MaxAttempts: 1},
+		}).Get(t.Context(), "key")
 		if got := advice(err, commandLine{}); !strings.Contains(got, flag) {
 			t.Errorf("%v: the advice %q does not name %s", err, got, flag)
 		}
@@ -29,7 +35,8 @@ func TestAdviceReachesTheSameClusterByAnotherCommand(t *testing.T) {
 	notReady := &client.Error{Code: wire.CodeNotReady, Status: http.StatusServiceUnavailable}
 	flags := []string{"--json", "--endpoint=https://:token@a:1,b:1", "--secret-file=s"}
 	for command, want := range map[string]string{
-		"get":            "; '" + programName() + " cluster status --endpoint=https://a:1,b:1 --secret-file=s' shows what each node says",
+		"get": "; '" + programName() +
+			" cluster status --endpoint=https://a:1,b:1 --secret-file=s' shows what each node says",
 		"cluster status": "",
 		"cluster init":   "",
 	} {

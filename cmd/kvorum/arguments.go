@@ -73,7 +73,8 @@ func (l *commandLine) takeFlag(flags map[string]*kong.Flag, arg string, rest []s
 		switch {
 		case len(rest) > 0 && !isKnownFlag(flags, rest[0]):
 			arg, rest = arg+"="+rest[0], rest[1:]
-		case len(l.command.Children) > 0 || slices.Contains(l.flagNames(), name): // otherwise the command has no such flag, which check reports
+		case len(l.command.Children) > 0 || slices.Contains(l.flagNames(), name):
+			// otherwise the command has no such flag, which check reports
 			return rest, fmt.Errorf("--%s needs a value", name)
 		}
 	}
@@ -95,7 +96,8 @@ func (l *commandLine) takeCommand(flags map[string]*kong.Flag, arg string, rest 
 		l.command, l.own = l.command.DefaultCmd, append(l.own, arg)
 		return nil
 	}
-	if unknown := slices.IndexFunc(l.flags, func(given string) bool { return flags[nameOf(given)] == nil }); unknown >= 0 {
+	unknown := slices.IndexFunc(l.flags, func(given string) bool { return flags[nameOf(given)] == nil })
+	if unknown >= 0 {
 		return l.noSuchFlag(l.flags[unknown], flags) // arg may be the value of this flag
 	}
 	return noSuchCommand(*l, arg, rest)
@@ -122,7 +124,8 @@ func (l commandLine) check(flags map[string]*kong.Flag) error {
 		}
 	}
 	most := len(l.command.Positional)
-	if len(l.own) <= most || slices.Contains(l.flags, "--help") || most > 0 && l.command.Positional[most-1].IsCumulative() {
+	if len(l.own) <= most || slices.Contains(l.flags, "--help") ||
+		(most > 0 && l.command.Positional[most-1].IsCumulative()) {
 		return nil
 	}
 	return l.tooMany(most)
@@ -170,7 +173,7 @@ func knownFlags(app *kong.Node) map[string]*kong.Flag {
 func isKnownFlag(flags map[string]*kong.Flag, arg string) bool {
 	name, isLong := strings.CutPrefix(arg, "--")
 	name, _, _ = strings.Cut(name, "=")
-	return arg == "--" || isLong && flags[name] != nil
+	return arg == "--" || (isLong && flags[name] != nil)
 }
 
 // looksLikeFlag reports whether arg begins like a flag. -5, -0.5, - and "-----BEGIN

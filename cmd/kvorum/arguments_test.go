@@ -15,11 +15,26 @@ func TestKeysAndValuesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 	for _, line := range [][]string{
 		// These two keys become equal if invalid UTF-8 is replaced.
-		{"put", "A\xe8", "caf\xe9"}, {"put", "A\xe9", "\xff\xfe"},
-		{"put", "temperature", "-5"}, {"put", "-17", "-0.5"}, {"put", "--", "-k", "--if-absent"}, {"--", "put", "k", "-x"},
-		{"put", "pem", "-----BEGIN CERTIFICATE-----\nMII"}, {"put", "k", "-"}, {"put", "k", "--as-is", "-"}, {"put", "@k", "@v", "--as-is"},
-		{"put", "empty", ""}, {"put", " ", " "}, {"put", ".", ".."}, {"put", "..", "%2F"}, {"put", "a%2Fb", "1"}, {"put", "a/b", "2"}, {"put", "--if-absent", "=", "a=b"},
-		{"put", "long", strings.Repeat("ä", 60000)}, {"put", "crlf", "a\r\n"}, {"put", "\ufeffbom", "\u2028"},
+		{"put", "A\xe8", "caf\xe9"},
+		{"put", "A\xe9", "\xff\xfe"},
+		{"put", "temperature", "-5"},
+		{"put", "-17", "-0.5"},
+		{"put", "--", "-k", "--if-absent"},
+		{"--", "put", "k", "-x"},
+		{"put", "pem", "-----BEGIN CERTIFICATE-----\nMII"},
+		{"put", "k", "-"},
+		{"put", "k", "--as-is", "-"},
+		{"put", "@k", "@v", "--as-is"},
+		{"put", "empty", ""},
+		{"put", " ", " "},
+		{"put", ".", ".."},
+		{"put", "..", "%2F"},
+		{"put", "a%2Fb", "1"},
+		{"put", "a/b", "2"},
+		{"put", "--if-absent", "=", "a=b"},
+		{"put", "long", strings.Repeat("ä", 60000)},
+		{"put", "crlf", "a\r\n"},
+		{"put", "\ufeffbom", "\u2028"},
 	} {
 		s, url := newFakeStore(t)
 		args := append([]string{"--endpoint", url}, line...) // flags before the command are valid too
@@ -28,7 +43,7 @@ func TestKeysAndValuesKeepTheirBytes(t *testing.T) {
 			continue
 		}
 		own := slices.DeleteFunc(slices.Clone(line), func(arg string) bool {
-			return arg == "--" || arg == "put" || arg == "--as-is" || arg == "--if-absent" && line[1] == arg
+			return arg == "--" || arg == "put" || arg == "--as-is" || (arg == "--if-absent" && line[1] == arg)
 		})
 		want := own[1]
 		if want == "-" && !slices.Contains(line, "--as-is") {
@@ -48,7 +63,10 @@ func TestKeysAndValuesKeepTheirBytes(t *testing.T) {
 func TestListedKeysCanBeUsed(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
-	keys := []string{"plain", "a b", "A\xe8", "A\xe9", "line\n", "nul\x00", `"quoted"`, `back\slash`, `{"json":1}`, `A\xe8`, "tab\t", "-5", "ä", "\u200b", "\x1b[31m"}
+	keys := []string{
+		"plain", "a b", "A\xe8", "A\xe9", "line\n", "nul\x00", `"quoted"`, `back\slash`, `{"json":1}`, `A\xe8`, "tab\t",
+		"-5", "ä", "\u200b", "\x1b[31m",
+	}
 	for _, key := range keys {
 		s.values[key], s.revision[key] = "value of "+key, 1
 	}
@@ -56,16 +74,18 @@ func TestListedKeysCanBeUsed(t *testing.T) {
 		seen := map[string]bool{}
 		for _, key := range keys {
 			printed := printable(key, forPeople)
-			if seen[printed] || strings.ContainsAny(printed, "\n\x00\t\x1b") || forPeople && !isPrintable(printed) {
+			if seen[printed] || strings.ContainsAny(printed, "\n\x00\t\x1b") || (forPeople && !isPrintable(printed)) {
 				t.Errorf("%q is printed as %q", key, printed)
 			}
 			seen[printed] = true
-			if stdout, stderr, _ := kvorum(t, "", "get", "--endpoint", url, "--quoted", "--", printed); stdout != "value of "+key {
+			stdout, stderr, _ := kvorum(t, "", "get", "--endpoint", url, "--quoted", "--", printed)
+			if stdout != "value of "+key {
 				t.Errorf("%q is printed as %s, which gets %q: %s", key, printed, stdout, stderr)
 			}
 		}
 	}
-	if _, stderr, code := kvorum(t, "", "get", "--endpoint", url, "--quoted", `"open`); code != exitUsage || !strings.Contains(stderr, "not quoted as") {
+	_, stderr, code := kvorum(t, "", "get", "--endpoint", url, "--quoted", `"open`)
+	if code != exitUsage || !strings.Contains(stderr, "not quoted as") {
 		t.Error(code, stderr)
 	}
 }
@@ -73,7 +93,9 @@ func TestListedKeysCanBeUsed(t *testing.T) {
 // TestSuggestedCommandsAreQuotedForTheShell runs suggested commands in a shell. The program must
 // get the original arguments.
 func TestSuggestedCommandsAreQuotedForTheShell(t *testing.T) {
-	for _, word := range []string{"", "plain-1.5:8080", "a b", "it's", "$HOME `x` !", "\xe8\n'\\", "\x01" + "7", "ä", "*", "~", "a\tb"} {
+	for _, word := range []string{
+		"", "plain-1.5:8080", "a b", "it's", "$HOME `x` !", "\xe8\n'\\", "\x01" + "7", "ä", "*", "~", "a\tb",
+	} {
 		got, err := shell(t, "bash", "printf %s "+shellWord(word))
 		if err != nil || got != word {
 			t.Errorf("%q is written as %s, which bash reads as %q (%v)", word, shellWord(word), got, err)

@@ -133,7 +133,8 @@ func readBackup(p *program, in io.Reader, doing, done string, size int64) (*arch
 }
 
 func describeBackup(out io.Writer, r *archive.Reader) error {
-	_, err := fmt.Fprintf(out, "%s of cluster %s as of %s, %s\n", counted(r.Count(), "key"), r.Header.Cluster, r.Header.Time.Format(time.RFC3339), byteSize(r.Bytes()))
+	_, err := fmt.Fprintf(out, "%s of cluster %s as of %s, %s\n",
+		counted(r.Count(), "key"), r.Header.Cluster, r.Header.Time.Format(time.RFC3339), byteSize(r.Bytes()))
 	describeLoss(out, &r.Header)
 	return err
 }
@@ -157,7 +158,8 @@ func (c *backupVerifyCmd) Run(p *program) error {
 		return fmt.Errorf("%s is undamaged, but cannot be restored: %w", c.File, restore.ErrRevisionsTooHigh)
 	}
 	if r.Header.Loss.IsPartial() {
-		return errors.Join(describeBackup(p.stdout, r), fmt.Errorf("%s is undamaged, but partial: only 'kvorum restore --partial' takes it", c.File))
+		return errors.Join(describeBackup(p.stdout, r),
+			fmt.Errorf("%s is undamaged, but partial: only 'kvorum restore --partial' takes it", c.File))
 	}
 	if len(r.Header.Loss.StaleShards) > 0 {
 		fmt.Fprint(p.stdout, "the backup is undamaged, but may lack writes: ")

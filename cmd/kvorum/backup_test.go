@@ -22,7 +22,11 @@ func serveBackup(t *testing.T, s *fakeStore, highest uint64, entries ...wire.Ent
 			return false
 		}
 		w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
-		out, err := archive.NewWriter(w, archive.Header{Cluster: "fake", Keys: uint64(len(entries)), HighestRevision: highest})
+		out, err := archive.NewWriter(w, archive.Header{
+			Cluster:         "fake",
+			Keys:            uint64(len(entries)),
+			HighestRevision: highest,
+		})
 		for _, entry := range entries {
 			if err == nil {
 				err = out.Row(entry)
@@ -47,10 +51,12 @@ func TestBackupReplacesFilesOnlyWhenForced(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, stderr, code := kvorum(t, "", "backup", file, "--endpoint", url)
-	if content, err := os.ReadFile(file); code != exitFailed || !strings.Contains(stderr, "--force") || string(content) != "good" || err != nil {
+	content, err := os.ReadFile(file)
+	if code != exitFailed || !strings.Contains(stderr, "--force") || string(content) != "good" || err != nil {
 		t.Errorf("exit code %d, %s; the file holds %q, %v", code, stderr, content, err)
 	}
-	if stdout, stderr, code := kvorum(t, "", "backup", file, "--force", "--endpoint", url); code != exitOK || !strings.Contains(stdout, "0 keys") {
+	if stdout, stderr, code := kvorum(t, "", "backup", file, "--force", "--endpoint", url); code != exitOK ||
+		!strings.Contains(stdout, "0 keys") {
 		t.Errorf("--force: exit code %d, %s%s", code, stdout, stderr)
 	}
 }
@@ -73,8 +79,10 @@ func TestBackupWithoutAnswerWritesNothing(t *testing.T) {
 			<-r.Context().Done()
 		}))
 		directory := t.TempDir()
-		_, stderr, code := kvorumIn(ctx, "", "backup", filepath.Join(directory, "backup"), "--timeout", c.timeout, "--endpoint", server.URL)
-		if code != exitFailed || !strings.Contains(stderr, c.want) || !strings.Contains(stderr, "no backup was written") {
+		_, stderr, code := kvorumIn(ctx, "", "backup", filepath.Join(directory, "backup"), "--timeout", c.timeout,
+			"--endpoint", server.URL)
+		if code != exitFailed || !strings.Contains(stderr, c.want) ||
+			!strings.Contains(stderr, "no backup was written") {
 			t.Errorf("--timeout %s: exit code %d, %s", c.timeout, code, stderr)
 		}
 		if files, err := os.ReadDir(directory); err != nil || len(files) != 0 {
@@ -90,7 +98,8 @@ func TestBackupWithoutAnswerWritesNothing(t *testing.T) {
 func TestRestoreTellsOfOtherWrites(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
-	restored, expiring := wire.Entry{Key: []byte("a"), Value: []byte("1"), Revision: 7}, wire.Entry{Key: []byte("b"), Value: []byte("1"), Revision: 7, TTL: 1}
+	restored := wire.Entry{Key: []byte("a"), Value: []byte("1"), Revision: 7}
+	expiring := wire.Entry{Key: []byte("b"), Value: []byte("1"), Revision: 7, TTL: 1}
 	directory := t.TempDir()
 	backUp := func(name string, entries ...wire.Entry) string {
 		serveBackup(t, s, 7, entries...)
@@ -110,7 +119,14 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 		want    string
 	}{
 		{withExpiring, 0, []wire.Entry{restored}, "", exitOK, "2 keys restored"},
-		{withExpiring, 2, []wire.Entry{restored, {Key: []byte("b"), Revision: 2, TTL: 1}}, "", exitFailed, "(written: b)"},
+		{
+			withExpiring,
+			2,
+			[]wire.Entry{restored, {Key: []byte("b"), Revision: 2, TTL: 1}},
+			"",
+			exitFailed,
+			"(written: b)",
+		},
 		{file, 1, nil, wire.CodeConflict, exitFailed, "restore stopped"},
 		{file, 1, []wire.Entry{restored, {Key: []byte("other"), Revision: 1}}, "", exitFailed, "(written: other)"},
 		{file, 1, []wire.Entry{{Key: []byte("a"), Revision: 1}}, "", exitFailed, "(written: a)"},
@@ -185,7 +201,8 @@ func TestBackupAndRestore(t *testing.T) {
 	do("nothing was restored", exitFailed, "restore", cut, "--endpoint", to.url)
 	do("2002 keys restored", exitOK, "restore", file, "--endpoint", to.url)
 	t.Setenv("TMPDIR", t.TempDir())
-	if stdout, stderr, code := kvorum(t, string(text), "restore", "-", "--endpoint", to.url); code != exitOK || !strings.Contains(stdout, "2002 keys restored") {
+	stdout, stderr, code := kvorum(t, string(text), "restore", "-", "--endpoint", to.url)
+	if code != exitOK || !strings.Contains(stdout, "2002 keys restored") {
 		t.Errorf("from standard input: exit code %d, %s%s", code, stdout, stderr)
 	}
 	if files, err := os.ReadDir(os.TempDir()); err != nil || len(files) != 0 {

@@ -25,14 +25,20 @@ func TestRebalanceCountsStepsAndSaysDone(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(plan)
 		return true
 	}
-	const want = "3 steps left: add\n1 step left: remove\nwaiting: shard 0 has no leader\nDone: all replicas and leaders have moved.\n"
-	if stdout, stderr, code := kvorum(t, "", "cluster", "rebalance", "--endpoint", url); stdout != want || code != exitOK {
+	const want = "3 steps left: add\n1 step left: remove\nwaiting: shard 0 has no leader\n" +
+		"Done: all replicas and leaders have moved.\n"
+	stdout, stderr, code := kvorum(t, "", "cluster", "rebalance", "--endpoint", url)
+	if stdout != want || code != exitOK {
 		t.Errorf("exit code %d\n%s%swant\n%s", code, stdout, stderr, want)
 	}
 }
 
 func TestShardsToSplit(t *testing.T) {
-	shards := []wire.PlacementShard{{Shard: 2, Bytes: 5, OperationsPerSecond: 1}, {Shard: 0, Bytes: 9}, {Shard: 1, OperationsPerSecond: 7}}
+	shards := []wire.PlacementShard{
+		{Shard: 2, Bytes: 5, OperationsPerSecond: 1},
+		{Shard: 0, Bytes: 9},
+		{Shard: 1, OperationsPerSecond: 7},
+	}
 	seven := wire.Shard(7)
 	for name, c := range map[string]struct {
 		given splitCmd
@@ -52,7 +58,11 @@ func TestShardsToSplit(t *testing.T) {
 // TestStatusShowsMoves: nodes that are drained or silent, and what moves next.
 func TestStatusShowsMoves(t *testing.T) {
 	plan := wire.PlacementPlan{
-		Nodes: []wire.PlacementNode{{Name: "n1", Replicas: 2, Draining: true}, {Name: "n2", UnreachableSeconds: 90}, {Name: "n3", Draining: true}},
+		Nodes: []wire.PlacementNode{
+			{Name: "n1", Replicas: 2, Draining: true},
+			{Name: "n2", UnreachableSeconds: 90},
+			{Name: "n3", Draining: true},
+		},
 		Steps: []wire.PlacementStep{{Step: "add a replica"}, {Step: "remove one"}}, Blocked: []string{"no space"},
 	}
 	var out strings.Builder
@@ -60,7 +70,12 @@ func TestStatusShowsMoves(t *testing.T) {
 		t.Error(err)
 	}
 	for _, part := range []string{
-		"n1 is drained: 2 replicas left", "n3 is drained and has no replicas", "cluster remove n3", "next: add a replica; 2 steps in all", "n2 does not answer the leader of shard 0: check the network between them; this began 1m30s ago", "no space",
+		"n1 is drained: 2 replicas left",
+		"n3 is drained and has no replicas",
+		"cluster remove n3",
+		"next: add a replica; 2 steps in all",
+		"n2 does not answer the leader of shard 0: check the network between them; this began 1m30s ago",
+		"no space",
 	} {
 		if !strings.Contains(out.String(), part) {
 			t.Errorf("%s\ndoes not contain %q", &out, part)

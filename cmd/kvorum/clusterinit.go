@@ -43,7 +43,7 @@ func awaitSlotTable(ctx context.Context, kv *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	for ; ctx.Err() == nil; await.Sleep(ctx, 50*time.Millisecond) {
-		if table, err := kv.Table(ctx); err != nil || table.Version > 0 && len(table.Nodes) > 0 {
+		if table, err := kv.Table(ctx); err != nil || (table.Version > 0 && len(table.Nodes) > 0) {
 			return
 		}
 	}

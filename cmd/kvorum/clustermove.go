@@ -85,7 +85,8 @@ func (c *drainCmd) Run(p *program) error {
 	if err := drain(p, kv, c.Node); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "Done: node %s has no replicas any more. Stop it, or remove it with '%s'\n", c.Node, p.line.atSameCluster("cluster", "remove", c.Node))
+	_, err = fmt.Fprintf(p.stdout, "Done: node %s has no replicas any more. Stop it, or remove it with '%s'\n",
+		c.Node, p.line.atSameCluster("cluster", "remove", c.Node))
 	return err
 }
 
@@ -100,13 +101,14 @@ func drain(p *program, kv *client.Client, node string) error {
 			if n.Name == node {
 				cancelled = draining && !n.Draining
 				draining = draining || n.Draining
-				return cancelled || n.Draining && n.Replicas == 0
+				return cancelled || (n.Draining && n.Replicas == 0)
 			}
 		}
 		return len(plan.Nodes) > 0 // the node is not in the plan, so it has been removed
 	})
 	if err == nil && cancelled {
-		return fmt.Errorf("node %s keeps its replicas: somebody has cancelled the drain, or the node has lost its data", node)
+		return fmt.Errorf("node %s keeps its replicas: somebody has cancelled the drain, or the node has lost its data",
+			node)
 	}
 	if err != nil && draining {
 		return fmt.Errorf("%w. To keep the node, run: kvorum cluster drain --cancel %s", err, node)
@@ -132,7 +134,8 @@ func (c *removeCmd) Run(p *program) error {
 	if _, err := kv.RemoveNode(p.ctx, c.Node); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "Done: node %s is removed. Stop it if it runs. It can join again with --join and an empty --data.\n", c.Node)
+	_, err = fmt.Fprintf(p.stdout,
+		"Done: node %s is removed. Stop it if it runs. It can join again with --join and an empty --data.\n", c.Node)
 	return err
 }
 

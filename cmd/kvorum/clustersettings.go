@@ -39,9 +39,11 @@ func (c *clusterSettingsCmd) Run(p *program) error {
 		fmt.Fprintln(p.stderr, "kvorum: with one replica, a lost disk loses its data, and a restart stops its shards")
 	}
 	autoSplit := map[bool]string{true: "on", false: "off"}[now.AutoSplit]
-	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\nauto split: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"), autoSplit)
+	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\nauto split: %s\n",
+		now.Replicas, cmp.Or(now.LeaderZone, "any"), autoSplit)
 	if err == nil && change != (wire.SettingsChange{}) {
-		_, err = fmt.Fprintf(p.stdout, "The cluster applies the change automatically. To watch it: '%s'\n", p.line.atSameCluster("cluster", "rebalance"))
+		_, err = fmt.Fprintf(p.stdout, "The cluster applies the change automatically. To watch it: '%s'\n",
+			p.line.atSameCluster("cluster", "rebalance"))
 	}
 	return err
 }

@@ -44,7 +44,9 @@ func (c *splitCmd) Run(p *program) error {
 		return err
 	}
 	if after := len(plan.Shards) + len(shards); after > shardsForANode*len(plan.Nodes) {
-		fmt.Fprintf(p.stderr, "Note: %d shards on %s cost more than they bring. Up to %d for each node can make the cluster faster.\n", after, counted(len(plan.Nodes), "node"), shardsForANode)
+		fmt.Fprintf(p.stderr,
+			"Note: %d shards on %s cost more than they bring. Up to %d for each node can make the cluster faster.\n",
+			after, counted(len(plan.Nodes), "node"), shardsForANode)
 	}
 	for i, shard := range shards {
 		if err := splitShard(p, kv, shard, c.by()); err != nil {
@@ -67,7 +69,9 @@ func (c *splitCmd) choose(shards []wire.PlacementShard) (chosen []wire.Shard, er
 		}
 	}
 	most := func(of func(wire.PlacementShard) int64) []wire.Shard {
-		return []wire.Shard{slices.MaxFunc(shards, func(a, b wire.PlacementShard) int { return cmp.Compare(of(a), of(b)) }).Shard}
+		return []wire.Shard{
+			slices.MaxFunc(shards, func(a, b wire.PlacementShard) int { return cmp.Compare(of(a), of(b)) }).Shard,
+		}
 	}
 	switch {
 	case ways != 1:
@@ -115,7 +119,8 @@ func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy
 		case p.ctx.Err() != nil:
 			return fmt.Errorf("interrupted; the split of shard %d continues automatically", shard)
 		case time.Since(answered) > blockedFor:
-			return fmt.Errorf("cannot get the progress of the split of shard %d; the split continues automatically: %w", shard, err)
+			return fmt.Errorf("cannot get the progress of the split of shard %d; the split continues automatically: %w",
+				shard, err)
 		}
 		owns := err == nil && table.HasKeys(split.NewShard)
 		if owns && !handedOver {
@@ -123,12 +128,14 @@ func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy
 			fmt.Fprintf(p.stdout, "  shard %d has taken them over\n", split.NewShard)
 		}
 		if owns && !slices.ContainsFunc(table.Splits, func(s wire.Split) bool { return s.NewShard == split.NewShard }) {
-			fmt.Fprintf(p.stdout, "  finished after %s%s\n", seconds(time.Since(begun).Seconds()), handoverTime(p, kv, split.NewShard))
+			fmt.Fprintf(p.stdout, "  finished after %s%s\n",
+				seconds(time.Since(begun).Seconds()), handoverTime(p, kv, split.NewShard))
 			return nil
 		}
 		if handedOver && !saidWhy && time.Since(begun) > usualSplitTime {
 			saidWhy = true
-			fmt.Fprintf(p.stdout, "  %s; the split continues without this command, so you may end it\n", splitWaitsFor(p, kv, split.NewShard))
+			fmt.Fprintf(p.stdout, "  %s; the split continues without this command, so you may end it\n",
+				splitWaitsFor(p, kv, split.NewShard))
 		}
 		await.Sleep(p.ctx, watchPause)
 	}

@@ -37,7 +37,8 @@ func (c *statusCmd) Run(p *program) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(status)
 	}
-	checked := make(chan error, 1) // check concurrently with Plan, because each of them waits a second for a node that hangs
+	// check concurrently with Plan, because each of them waits a second for a node that hangs
+	checked := make(chan error, 1)
 	go func() { checked <- c.checkEndpoints(p, status.Table) }()
 	plan, err := kv.Plan(p.ctx)
 	if err != nil {
@@ -64,7 +65,8 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 		}
 		table, err := kv.Table(p.ctx)
 		if err == nil && table.ID != known.ID {
-			errs = append(errs, fmt.Errorf("%s belongs to another cluster named %s: name only nodes of one cluster; a node joins a cluster with an empty --data and --join", withoutUser(url), table.Cluster))
+			errs = append(errs, fmt.Errorf("%s belongs to another cluster named %s: name only nodes of one cluster; "+
+				"a node joins a cluster with an empty --data and --join", withoutUser(url), table.Cluster))
 		}
 		kv.Close()
 	}
@@ -75,7 +77,8 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 // returns an error if something is wrong.
 func printStatus(w io.Writer, line commandLine, status wire.ClusterStatus, plan wire.PlacementPlan) error {
 	nodes := diagnosis.Nodes(status)
-	fmt.Fprintf(w, "cluster %s: %s, %s, slot function %s\n", status.Table.Cluster, counted(len(nodes), "node"), counted(len(status.Shards), "shard"), status.Table.SlotFunction)
+	fmt.Fprintf(w, "cluster %s: %s, %s, slot function %s\n", status.Table.Cluster, counted(len(nodes), "node"),
+		counted(len(status.Shards), "shard"), status.Table.SlotFunction)
 	if zone := status.Table.Settings.LeaderZone; zone != "" {
 		fmt.Fprintln(w, "leaders shall be in zone", zone)
 	}
@@ -140,7 +143,8 @@ func printNode(out io.Writer, n *diagnosis.Node) {
 		fmt.Fprintf(out, "%s\t%s\t-\t-\t-\t-\t-\t%s\n", n.Ready, replicas, n.API)
 		return
 	}
-	fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%s of %s\t%s\t%s\t%s\n", n.Ready, replicas, n.Leads, n.Keys, byteSize(n.Bytes), byteSize(n.Quota), n.Disk, n.Version, n.API)
+	fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%s of %s\t%s\t%s\t%s\n",
+		n.Ready, replicas, n.Leads, n.Keys, byteSize(n.Bytes), byteSize(n.Quota), n.Disk, n.Version, n.API)
 }
 
 func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
@@ -160,7 +164,9 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 		}
 	}
 	slices.Sort(names) // not the order in which they became members
-	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"), strings.Join(names, " "), up, len(names), behind, keys, percentText(float64(shard.Slots)/float64(max(allSlots, 1))))
+	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"),
+		strings.Join(names, " "), up, len(names), behind, keys,
+		percentText(float64(shard.Slots)/float64(max(allSlots, 1))))
 }
 
 // percentText formats a fraction as a percentage. It never rounds a positive fraction to 0, because

@@ -11,7 +11,9 @@ import (
 // statusOfNodes is a cluster with a replica of each shard on three of the nodes n1, n2 and so on.
 // The first of them leads.
 func statusOfNodes(nodes, shards int) wire.ClusterStatus {
-	status := wire.ClusterStatus{Table: wire.Table{Cluster: "c", SlotFunction: "last-byte", Slots: make([]wire.Shard, 256)}}
+	status := wire.ClusterStatus{
+		Table: wire.Table{Cluster: "c", SlotFunction: "last-byte", Slots: make([]wire.Shard, 256)},
+	}
 	for i := range nodes {
 		name := fmt.Sprintf("n%d", i+1)
 		status.Table.Nodes = append(status.Table.Nodes, wire.Node{Name: name, APIAddress: name + ":8080"})
@@ -26,7 +28,19 @@ func statusOfNodes(nodes, shards int) wire.ClusterStatus {
 			}
 			s.Replicas = append(s.Replicas, wire.ReplicaStatus{
 				Member: wire.Member{ID: name, APIAddress: name + ":8080"},
-				Status: &wire.NodeStatus{Node: name, Shard: s.Shard, Role: role, CommitIndex: 100, AppliedIndex: 100, Keys: 400, Bytes: 1 << 20, Quota: 1 << 30, Ready: true, Disk: "ok", Version: "v1"},
+				Status: &wire.NodeStatus{
+					Node:         name,
+					Shard:        s.Shard,
+					Role:         role,
+					CommitIndex:  100,
+					AppliedIndex: 100,
+					Keys:         400,
+					Bytes:        1 << 20,
+					Quota:        1 << 30,
+					Ready:        true,
+					Disk:         "ok",
+					Version:      "v1",
+				},
 			})
 		}
 		status.Shards = append(status.Shards, s)
@@ -84,19 +98,55 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 		want   string
 		whole  bool
 	}{
-		"all well":    {func(*wire.ClusterStatus) {}, "", true},
-		"one shard":   {func(s *wire.ClusterStatus) { notReady(s, 1, "disk full") }, "node n2 is not ready with shard 1: disk full; free space on its disk", false},
-		"starting":    {func(s *wire.ClusterStatus) { s.Nodes[1].Joined = false }, "node n2 is starting: its log says what it waits for", false},
-		"no leaders":  {func(s *wire.ClusterStatus) { s.Shards[0].Leader, s.Shards[2].Leader = "", "" }, "no leader of shards 0, 2: an election takes some seconds", false},
-		"no majority": {func(s *wire.ClusterStatus) { silence(s, 0); silence(s, 1); s.Shards[0].Leader = "" }, "no leader of shard 0: a majority of the replicas must be up, and those on n1, n2 are not", false},
-		"lost disk":   {func(s *wire.ClusterStatus) { s.Nodes[1].LostData = true }, "node n2 runs without its data: it gets new replicas", false},
-		"lost disks":  {func(s *wire.ClusterStatus) { s.Nodes[1].LostData, s.Shards[0].Leader = true, "" }, "bring its old data directory back, or restore a backup", false},
-		"new shard":   {func(s *wire.ClusterStatus) { s.Shards[2] = wire.ShardStatus{Shard: 2} }, "no leader of shard 2: start the nodes with its replicas", false},
-		"keys alike":  {func(s *wire.ClusterStatus) { s.Shards[1].Replicas[0].Status.Keys = 9200 }, "shard 1 has 92 % of all keys", true},
+		"all well": {func(*wire.ClusterStatus) {}, "", true},
+		"one shard": {
+			func(s *wire.ClusterStatus) { notReady(s, 1, "disk full") },
+			"node n2 is not ready with shard 1: disk full; free space on its disk",
+			false,
+		},
+		"starting": {
+			func(s *wire.ClusterStatus) { s.Nodes[1].Joined = false },
+			"node n2 is starting: its log says what it waits for",
+			false,
+		},
+		"no leaders": {
+			func(s *wire.ClusterStatus) { s.Shards[0].Leader, s.Shards[2].Leader = "", "" },
+			"no leader of shards 0, 2: an election takes some seconds",
+			false,
+		},
+		"no majority": {func(s *wire.ClusterStatus) {
+			silence(s, 0)
+			silence(s, 1)
+			s.Shards[0].Leader = ""
+		}, "no leader of shard 0: a majority of the replicas must be up, and those on n1, n2 are not", false},
+		"lost disk": {
+			func(s *wire.ClusterStatus) { s.Nodes[1].LostData = true },
+			"node n2 runs without its data: it gets new replicas",
+			false,
+		},
+		"lost disks": {func(s *wire.ClusterStatus) {
+			s.Nodes[1].LostData = true
+			s.Shards[0].Leader = ""
+		}, "bring its old data directory back, or restore a backup", false},
+		"new shard": {
+			func(s *wire.ClusterStatus) { s.Shards[2] = wire.ShardStatus{Shard: 2} },
+			"no leader of shard 2: start the nodes with its replicas",
+			false,
+		},
+		"keys alike": {
+			func(s *wire.ClusterStatus) { s.Shards[1].Replicas[0].Status.Keys = 9200 },
+			"shard 1 has 92 % of all keys",
+			true,
+		},
 		"a split waits": {func(s *wire.ClusterStatus) {
-			s.Table.Splits, s.Shards[1].Replicas[0].Status.NeedsSplitSnapshot = []wire.Split{{Shard: 0, NewShard: 1, Slots: 42}}, true
+			s.Table.Splits = []wire.Split{{Shard: 0, NewShard: 1, Slots: 42}}
+			s.Shards[1].Replicas[0].Status.NeedsSplitSnapshot = true
 		}, "gets 42 slots, and waits for its first snapshot on ", true},
-		"shard splits": {func(s *wire.ClusterStatus) { s.Table.Splits = []wire.Split{{Shard: 1, NewShard: 3, Slots: 42}} }, "shard 1 is splitting: shard 3 gets 42 slots", true},
+		"shard splits": {
+			func(s *wire.ClusterStatus) { s.Table.Splits = []wire.Split{{Shard: 1, NewShard: 3, Slots: 42}} },
+			"shard 1 is splitting: shard 3 gets 42 slots",
+			true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status := statusOfNodes(3, 3)
@@ -105,7 +155,7 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 			err := printStatus(&out, commandLine{}, status, wire.PlacementPlan{})
 			_, notes, _ := strings.Cut(out.String(), "SLOTS\n")
 			_, notes, _ = strings.Cut(notes, "\n\n")
-			if (err == nil) != test.whole || !strings.Contains(notes, test.want) || test.want == "" && notes != "" {
+			if (err == nil) != test.whole || !strings.Contains(notes, test.want) || (test.want == "" && notes != "") {
 				t.Errorf("%v, %q, want %q", err, notes, test.want)
 			}
 		})
@@ -154,12 +204,17 @@ func TestClusterStatusShowsZones(t *testing.T) {
 		status.Table.Nodes[i].Zone = zone
 	}
 	status.Table.Nodes[3].NonVoting, status.Table.Settings.LeaderZone = true, "a"
-	status.Shards[0].ReadReplicas = []wire.ReplicaStatus{{Member: wire.Member{ID: "n4"}, Status: status.Shards[0].Replicas[1].Status}}
+	status.Shards[0].ReadReplicas = []wire.ReplicaStatus{
+		{Member: wire.Member{ID: "n4"}, Status: status.Shards[0].Replicas[1].Status},
+	}
 	var out strings.Builder
 	err := printStatus(&out, commandLine{}, status, wire.PlacementPlan{})
 	for _, want := range []string{
-		"leaders shall be in zone a\nsurvives the loss of any 1 node, but not that of zone a\n", "NODE  ZONE  READY", "n4    c     yes    1 non-voting  0",
-		"n1 n2 n3  3 of 3", "the loss of zone a would stop shard 0: add a voting node in a third zone\n",
+		"leaders shall be in zone a\nsurvives the loss of any 1 node, but not that of zone a\n",
+		"NODE  ZONE  READY",
+		"n4    c     yes    1 non-voting  0",
+		"n1 n2 n3  3 of 3",
+		"the loss of zone a would stop shard 0: add a voting node in a third zone\n",
 	} {
 		if !strings.Contains(out.String(), want) || err != nil {
 			t.Errorf("%v; no %q in\n%s", err, want, &out)

@@ -46,13 +46,20 @@ func (c connection) open(change func(*client.Config)) (*client.Client, error) {
 	if c.Timeout == 0 {
 		return nil, cli.Usagef("--timeout 0s leaves no time: write one such as 10s")
 	}
-	if len(c.Endpoint) == 0 { // probably an unset variable; falling back to the default endpoint could reach the wrong cluster
+	// probably an unset variable; falling back to the default endpoint could reach the wrong
+	// cluster
+	if len(c.Endpoint) == 0 {
 		return nil, cli.Usagef("--endpoint is empty: give at least one, such as %s", defaultAddress)
 	}
 	config := client.Config{
-		Endpoints:     c.urls(),
-		Timeout:       c.Timeout,
-		Retry:         client.RetryPolicy{MaxAttempts: 8, Base: 50 * time.Millisecond, Max: time.Second, UnreachableTimeout: 300 * time.Millisecond},
+		Endpoints: c.urls(),
+		Timeout:   c.Timeout,
+		Retry: client.RetryPolicy{
+			MaxAttempts:        8,
+			Base:               50 * time.Millisecond,
+			Max:                time.Second,
+			UnreachableTimeout: 300 * time.Millisecond,
+		},
 		DirectRouting: c.Direct,
 		Dial:          network.Dial,
 		UserAgent:     "kvorum-cli/" + version(),

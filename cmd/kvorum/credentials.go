@@ -64,7 +64,9 @@ func (c *credentials) token(endpoints []string) (string, error) {
 		return "", nil
 	}
 	if slices.ContainsFunc(endpoints, func(at string) bool { return !client.IsProtected(at) }) {
-		return "", nil // send no token instead of failing: containers always set the secret file, and most commands need no token
+		// send no token instead of failing: containers always set the secret file, and most
+		// commands need no token
+		return "", nil
 	}
 	secrets, err := access.ReadSecrets(c.SecretFile)
 	if err != nil {

@@ -42,22 +42,48 @@ func TestCredentialsReachTheServer(t *testing.T) {
 		args           []string
 		stdout, stderr string // stderr is contained; if both are empty, any failure will do
 	}{
-		"no token":           {args: both, stdout: " []"},
-		"KVORUM_TOKEN":       {token: "kvt_a_b\n", args: both, stdout: "Bearer kvt_a_b []"},
-		"file counts more":   {token: "kvt_a_b", args: slices.Concat(both, []string{"--token-file", writeTemporary(t, []byte("kvt_c_d\n"))}), stdout: "Bearer kvt_c_d []"},
-		"headers":            {args: slices.Concat(both, []string{"--header", "x-proxy: a,b", "--header", "X-Proxy:c:d"}), stdout: ` ["a,b" "c:d"]`},
-		"headers of a file":  {args: slices.Concat(both, []string{"--config", writeTemporary(t, []byte(`header: ["X-Proxy: a,b", "X-Proxy: c"]`))}), stdout: ` ["a,b" "c"]`},
-		"header, no colon":   {args: slices.Concat(both, []string{"--header", "X-Proxy"}), stderr: "want NAME:VALUE"},
-		"no authority":       {args: show, stderr: "unknown authority"},
-		"other authority":    {args: slices.Concat(show, []string{"--ca-cert", certificate}), stderr: "unknown authority"},
-		"key as authority":   {args: slices.Concat(show, []string{"--ca-cert", key}), stderr: "has no certificate in PEM format"},
-		"no certificate":     {args: trust},
-		"other certificate":  {args: slices.Concat(trust, []string{"--client-cert", otherCertificate, "--client-key", otherKey})},
-		"key does not match": {args: slices.Concat(trust, []string{"--client-cert", certificate, "--client-key", otherKey}), stderr: "--client-cert"},
-		"no key":             {args: slices.Concat(trust, show[:2]), stderr: "belong together"},
+		"no token":     {args: both, stdout: " []"},
+		"KVORUM_TOKEN": {token: "kvt_a_b\n", args: both, stdout: "Bearer kvt_a_b []"},
+		"file counts more": {
+			token:  "kvt_a_b",
+			args:   slices.Concat(both, []string{"--token-file", writeTemporary(t, []byte("kvt_c_d\n"))}),
+			stdout: "Bearer kvt_c_d []",
+		},
+		"headers": {
+			args:   slices.Concat(both, []string{"--header", "x-proxy: a,b", "--header", "X-Proxy:c:d"}),
+			stdout: ` ["a,b" "c:d"]`,
+		},
+		"headers of a file": {
+			args: slices.Concat(both, []string{
+				"--config",
+				writeTemporary(t, []byte(`header: ["X-Proxy: a,b", "X-Proxy: c"]`)),
+			}),
+			stdout: ` ["a,b" "c"]`,
+		},
+		"header, no colon": {args: slices.Concat(both, []string{"--header", "X-Proxy"}), stderr: "want NAME:VALUE"},
+		"no authority":     {args: show, stderr: "unknown authority"},
+		"other authority": {
+			args:   slices.Concat(show, []string{"--ca-cert", certificate}),
+			stderr: "unknown authority",
+		},
+		"key as authority": {
+			args:   slices.Concat(show, []string{"--ca-cert", key}),
+			stderr: "has no certificate in PEM format",
+		},
+		"no certificate": {args: trust},
+		"other certificate": {
+			args: slices.Concat(trust, []string{"--client-cert", otherCertificate, "--client-key", otherKey}),
+		},
+		"key does not match": {
+			args:   slices.Concat(trust, []string{"--client-cert", certificate, "--client-key", otherKey}),
+			stderr: "--client-cert",
+		},
+		"no key": {args: slices.Concat(trust, show[:2]), stderr: "belong together"},
 	} {
 		t.Setenv("KVORUM_TOKEN", test.token)
-		stdout, stderr, code := kvorum(t, "", append([]string{"get", "k", "--attempts", "1", "--endpoint", server.URL}, test.args...)...)
+		stdout, stderr, code := kvorum(t, "", append([]string{
+			"get", "k", "--attempts", "1", "--endpoint", server.URL,
+		}, test.args...)...)
 		if stdout != test.stdout || !strings.Contains(stderr, test.stderr) || (code == exitOK) != (test.stdout != "") {
 			t.Errorf("%s: code %d, stdout %q, stderr %q", name, code, stdout, stderr)
 		}
@@ -66,7 +92,8 @@ func TestCredentialsReachTheServer(t *testing.T) {
 
 func TestTokenOfTheEnvironmentIsNotSentInPlainText(t *testing.T) {
 	t.Setenv("KVORUM_TOKEN", "kvt_a_b")
-	if _, stderr, code := kvorum(t, "", "get", "k", "--endpoint", "kv1.invalid:8080"); code == exitOK || !strings.Contains(stderr, "not sent over plain HTTP") {
+	_, stderr, code := kvorum(t, "", "get", "k", "--endpoint", "kv1.invalid:8080")
+	if code == exitOK || !strings.Contains(stderr, "not sent over plain HTTP") {
 		t.Errorf("code %d, stderr %q", code, stderr)
 	}
 }
@@ -82,7 +109,9 @@ func TestPrefixesOfATokenKeepCommasAndSpaces(t *testing.T) {
 		fmt.Fprint(w, `{"token":"kvt_a_b"}`)
 	}))
 	defer server.Close()
-	if _, stderr, code := kvorum(t, "", "token", "create", "app", "--read", "user ", "--write", "a,b:", "--write", "c", "--endpoint", server.URL); code != exitOK {
+	_, stderr, code := kvorum(t, "", "token", "create", "app", "--read", "user ", "--write", "a,b:", "--write", "c",
+		"--endpoint", server.URL)
+	if code != exitOK {
 		t.Errorf("code %d, stderr %q", code, stderr)
 	}
 }

@@ -44,7 +44,8 @@ type updateCmd struct {
 
 // Run replaces a value.
 func (c *updateCmd) Run(p *program) error {
-	err := c.store(p, c.valueArgument, slices.Concat([]client.Option{client.IfPresent()}, c.writing.options(), c.expiring.options()))
+	err := c.store(p, c.valueArgument,
+		slices.Concat([]client.Option{client.IfPresent()}, c.writing.options(), c.expiring.options()))
 	var failure *client.Error
 	if errors.As(err, &failure) {
 		failure.Operation = "update" // the client library reports the operation as "put"
@@ -78,7 +79,8 @@ func (c connection) store(p *program, v valueArgument, options []client.Option) 
 	if written.Created {
 		verb = "created"
 	}
-	return p.confirm("%s %s at revision %d (shard %d, node %s)\n", verb, p.printable(key), written.Revision, written.Receipt.Shard, written.Receipt.Node)
+	return p.confirm("%s %s at revision %d (shard %d, node %s)\n",
+		verb, p.printable(key), written.Revision, written.Receipt.Shard, written.Receipt.Node)
 }
 
 // confirm prints that a write is done. If printing fails, the error says that the write succeeded,
@@ -115,7 +117,8 @@ func (c *getCmd) Run(p *program) error {
 		item.Receipt = failure.Receipt // a "not found" answer has a receipt too
 	}
 	if r := item.Receipt; c.Receipt && r.Node != "" {
-		fmt.Fprintf(p.stderr, "revision %d, shard %d, node %s, epoch %d, term %d, index %d, %s\n", item.Revision, r.Shard, r.Node, r.Epoch, r.Term, r.Index, r.ConsistencyHeader())
+		fmt.Fprintf(p.stderr, "revision %d, shard %d, node %s, epoch %d, term %d, index %d, %s\n",
+			item.Revision, r.Shard, r.Node, r.Epoch, r.Term, r.Index, r.ConsistencyHeader())
 		if !item.ExpiresAt.IsZero() {
 			fmt.Fprintf(p.stderr, "expires at %s\n", wire.FormatDeadline(item.ExpiresAt))
 		} else if item.ExpiresIn > 0 {

@@ -22,7 +22,8 @@ func (c *deleteCmd) Run(p *program) error {
 		return cli.Usagef("give a key, or --prefix for all keys with a prefix")
 	}
 	if c.Prefix != "" && len(c.options()) > 0 {
-		return cli.Usagef("--prefix takes no --if-revision and no --idempotency-key: a delete by prefix is safe to repeat")
+		return cli.Usagef(
+			"--prefix takes no --if-revision and no --idempotency-key: a delete by prefix is safe to repeat")
 	}
 	key, err := asQuoted(c.Key+c.Prefix, c.Quoted)
 	if err != nil {

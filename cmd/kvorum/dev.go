@@ -56,8 +56,16 @@ func (c *devCmd) Run(p *program) error {
 	fmt.Fprintf(p.stdout, "Starting %s with %s ...\n", counted(c.Nodes, "node"), counted(uint64(c.Shards), "shard"))
 	node.TuneCollector(p.ctx)
 	dev, err := node.OpenDev(p.ctx, node.DevConfig{
-		Listen: c.Listen, DataDir: directory, Shards: int(c.Shards), Nodes: c.Nodes, Replicas: c.Replicas, SlotFunction: slotFunction,
-		Tuning: c.Tuning, Limits: limits, Logger: p.server.logger(), Version: version(),
+		Listen:       c.Listen,
+		DataDir:      directory,
+		Shards:       int(c.Shards),
+		Nodes:        c.Nodes,
+		Replicas:     c.Replicas,
+		SlotFunction: slotFunction,
+		Tuning:       c.Tuning,
+		Limits:       limits,
+		Logger:       p.server.logger(),
+		Version:      version(),
 	})
 	if err != nil {
 		return errors.Join(err, remove())
@@ -134,7 +142,7 @@ Ctrl-C stops it.
 // interfaces reports an address that cannot be dialed, such as 0.0.0.0.
 func dialable(listener string) string {
 	host, port, err := net.SplitHostPort(listener)
-	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
+	if ip := net.ParseIP(host); err == nil && (host == "" || (ip != nil && ip.IsUnspecified())) {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return listener

@@ -49,10 +49,16 @@ func startDev(t *testing.T, flags ...string) *devCluster {
 	ctx, cancel := context.WithCancel(context.Background())
 	stdout, stderr := &syncBuffer{grew: make(chan struct{}, 1)}, &syncBuffer{grew: make(chan struct{}, 1)}
 	// Leaders must outlast a stall of the machine. The first election waits for no timeout.
-	args := append([]string{"dev", "--listen=127.0.0.1:0", "--log-level=error", "--drain-time=1ms", "--heartbeat-timeout=2s", "--election-timeout=2s", "--leader-lease-timeout=2s"}, flags...)
+	args := append([]string{
+		"dev", "--listen=127.0.0.1:0", "--log-level=error", "--drain-time=1ms", "--heartbeat-timeout=2s",
+		"--election-timeout=2s", "--leader-lease-timeout=2s",
+	}, flags...)
 	ended := make(chan int, 1)
 	go func() { ended <- run(ctx, args, strings.NewReader(""), stdout, stderr) }()
-	stop := sync.OnceValues(func() (int, error) { cancel(); return <-ended, nil })
+	stop := sync.OnceValues(func() (int, error) {
+		cancel()
+		return <-ended, nil
+	})
 	t.Cleanup(func() { _, _ = stop() })
 	cluster := &devCluster{stop: func() (string, string, int) {
 		code, _ := stop()
@@ -183,13 +189,19 @@ func TestDevSaysWhatItDoesAtOnce(t *testing.T) {
 	}
 	defer taken.Close()
 	stdout, stderr, code := kvorum(t, "", "dev", "--listen", taken.Addr().String())
-	if code != exitFailed || !strings.HasPrefix(stdout, "Starting 3 nodes") || !strings.Contains(stderr, "address already in use") {
+	if code != exitFailed || !strings.HasPrefix(stdout, "Starting 3 nodes") ||
+		!strings.Contains(stderr, "address already in use") {
 		t.Errorf("code %d\n%s\n%s", code, stdout, stderr)
 	}
 }
 
 func TestWildcardAddressBecomesDialable(t *testing.T) {
-	for listener, want := range map[string]string{"[::]:81": "127.0.0.1:81", "0.0.0.0:81": "127.0.0.1:81", "10.0.0.1:81": "10.0.0.1:81", "[::1]:81": "[::1]:81"} {
+	for listener, want := range map[string]string{
+		"[::]:81":     "127.0.0.1:81",
+		"0.0.0.0:81":  "127.0.0.1:81",
+		"10.0.0.1:81": "10.0.0.1:81",
+		"[::1]:81":    "[::1]:81",
+	} {
 		if got := dialable(listener); got != want {
 			t.Errorf("%s: %s, want %s", listener, got, want)
 		}
@@ -203,10 +215,12 @@ func TestStatusNoticesEndpointsOfTwoClusters(t *testing.T) {
 	one, two := startDev(t, "--nodes=1", "--shards=1"), startDev(t, "--nodes=1", "--shards=1")
 	other := strings.Replace(two.url, "://", "://:my-token@", 1)
 	_, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint", other)
-	if code != exitFailed || !strings.Contains(stderr, "belongs to another cluster") || strings.Contains(stderr, "my-token") {
+	if code != exitFailed || !strings.Contains(stderr, "belongs to another cluster") ||
+		strings.Contains(stderr, "my-token") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
-	if _, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint", one.url); code != exitOK {
+	if _, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint",
+		one.url); code != exitOK {
 		t.Errorf("endpoints of one cluster: exit code %d: %s", code, stderr)
 	}
 }
@@ -214,7 +228,8 @@ func TestStatusNoticesEndpointsOfTwoClusters(t *testing.T) {
 func TestHealthPrintsNoPassword(t *testing.T) {
 	t.Parallel()
 	for _, endpoint := range []string{"http://u:my-token@127.0.0.1:1", "my-token@127.0.0.1:1", "ftp://u:my-token@a"} {
-		if _, stderr, code := kvorum(t, "", "health", endpoint); code == exitOK || strings.Contains(stderr, "my-token") {
+		_, stderr, code := kvorum(t, "", "health", endpoint)
+		if code == exitOK || strings.Contains(stderr, "my-token") {
 			t.Errorf("exit code %d: %s", code, stderr)
 		}
 	}

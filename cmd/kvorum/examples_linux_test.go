@@ -59,11 +59,11 @@ func checkOutput(t *testing.T, e example, printed string) {
 			line = got[i]
 		}
 		want, open := strings.CutSuffix(want, "...")
-		if !open && comparable(line) != comparable(want) || !strings.HasPrefix(comparable(line), comparable(want)) {
+		if (!open && comparable(line) != comparable(want)) || !strings.HasPrefix(comparable(line), comparable(want)) {
 			t.Errorf("%s\nprinted %q, the page shows %q", e.command, line, want)
 		}
 	}
-	if len(got) > max(len(e.output), 1) || len(e.output) == 0 && printed != "" {
+	if len(got) > max(len(e.output), 1) || (len(e.output) == 0 && printed != "") {
 		t.Errorf("%s\nprinted more than the page shows:\n%s", e.command, printed)
 	}
 }
@@ -123,7 +123,8 @@ func TestQuickStartOfREADMEWorks(t *testing.T) {
 func (c *devCluster) runExamples(t *testing.T, examples []example) {
 	t.Helper()
 	for i := range examples {
-		examples[i].command = strings.NewReplacer("http://127.0.0.1:8080", c.url, "curl ", "curl -s ").Replace(examples[i].command)
+		examples[i].command = strings.NewReplacer("http://127.0.0.1:8080", c.url, "curl ",
+			"curl -s ").Replace(examples[i].command)
 	}
 	runExamples(t, t.TempDir(), examples)
 }
@@ -154,7 +155,8 @@ func TestExamplesOfWatchPageWork(t *testing.T) {
 	if _, stderr, code := kvorum(t, "", "put", "user:a", "Ada"); code != exitOK {
 		t.Fatal(stderr)
 	}
-	watch := exec.CommandContext(t.Context(), "bash", "-c", "exec "+strings.ReplaceAll(blocks[0][0].command, "http://127.0.0.1:8080", dev.url))
+	watch := exec.CommandContext(t.Context(), "bash", "-c",
+		"exec "+strings.ReplaceAll(blocks[0][0].command, "http://127.0.0.1:8080", dev.url))
 	out, err := watch.StdoutPipe()
 	if err == nil {
 		err = watch.Start()
@@ -165,7 +167,8 @@ func TestExamplesOfWatchPageWork(t *testing.T) {
 	ids := regexp.MustCompile(`id: \S+`)
 	lines := bufio.NewScanner(out)
 	for i, want := range blocks[0][0].output {
-		if lines.Scan(); comparable(ids.ReplaceAllString(lines.Text(), "id")) != comparable(ids.ReplaceAllString(want, "id")) {
+		lines.Scan()
+		if comparable(ids.ReplaceAllString(lines.Text(), "id")) != comparable(ids.ReplaceAllString(want, "id")) {
 			t.Fatalf("line %d is %q, the page shows %q", i, lines.Text(), want)
 		}
 		if lines.Text() == "data: {}" {
@@ -180,8 +183,9 @@ func TestExamplesOfWatchPageWork(t *testing.T) {
 // quickerThanPerson are commands of pages that a script starts too early. A person is slower: the
 // new nodes have joined by then.
 var quickerThanPerson = map[string]string{
-	"kvorum cluster status":    `until status=$(kvorum cluster status 2>/dev/null); do sleep 0.1; done; echo "$status"`,
-	"kvorum cluster rebalance": `for n in n2 n3; do until kvorum cluster status 2>&1 | grep -qw $n; do sleep 0.1; done; done; kvorum cluster rebalance`,
+	"kvorum cluster status": `until status=$(kvorum cluster status 2>/dev/null); do sleep 0.1; done; echo "$status"`,
+	"kvorum cluster rebalance": `for n in n2 n3; do until kvorum cluster status 2>&1 | grep -qw $n; do sleep 0.1; ` +
+		`done; done; kvorum cluster rebalance`,
 }
 
 func TestDeploymentExampleWorks(t *testing.T) {

@@ -19,7 +19,8 @@ type ttlCmd struct {
 
 // Help is shown by 'kvorum ttl --help'.
 func (*ttlCmd) Help() string {
-	return "It prints a duration such as 6d23h59m58.5s, or none. Exit code 4: there is no such key. For a number, use 'kvorum get --json'."
+	return "It prints a duration such as 6d23h59m58.5s, or none. Exit code 4: there is no such key. For a number, " +
+		"use 'kvorum get --json'."
 }
 
 // Run prints how long a key still lives.
@@ -79,7 +80,8 @@ func (c *expireCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	return p.confirm("changed the expiry of %s at revision %d (shard %d, node %s)\n", p.printable(key), written.Revision, written.Receipt.Shard, written.Receipt.Node)
+	return p.confirm("changed the expiry of %s at revision %d (shard %d, node %s)\n",
+		p.printable(key), written.Revision, written.Receipt.Shard, written.Receipt.Node)
 }
 
 // expiry is a time to live, a deadline, or neither.
@@ -96,7 +98,9 @@ func (e *expiry) UnmarshalText(text []byte) error {
 	} else if at, err := wire.ParseDeadline(string(text)); err == nil {
 		e.deadline = at
 	} else if string(text) != noExpiry && string(text) != "never" { // the console shows "never"
-		return fmt.Errorf("%q: write a duration above zero such as 30s or 7d, a time such as 2030-01-31T18:00:00Z, or %s", text, noExpiry)
+		return fmt.Errorf(
+			"%q: write a duration above zero such as 30s or 7d, a time such as 2030-01-31T18:00:00Z, or %s",
+			text, noExpiry)
 	}
 	return nil
 }

@@ -65,7 +65,13 @@ type fakeStore struct {
 }
 
 func newFakeStore(t *testing.T) (*fakeStore, string) {
-	s := &fakeStore{values: map[string]string{}, ttl: map[string]time.Duration{}, revision: map[string]uint64{}, keyed: map[string]wire.BatchResult{}, numbers: map[string]uint64{}}
+	s := &fakeStore{
+		values:   map[string]string{},
+		ttl:      map[string]time.Duration{},
+		revision: map[string]uint64{},
+		keyed:    map[string]wire.BatchResult{},
+		numbers:  map[string]uint64{},
+	}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	return s, server.URL
@@ -117,8 +123,14 @@ func (s *fakeStore) get(w http.ResponseWriter, key string) {
 
 func (s *fakeStore) single(w http.ResponseWriter, r *http.Request, key string) {
 	body, _ := io.ReadAll(r.Body)
-	operation := wire.BatchOperation{Op: "put", Key: []byte(key), Value: body, IfAbsent: r.Header.Get("If-None-Match") == "*",
-		IfPresent: r.Header.Get("If-Match") == "*", IdempotencyKey: r.Header.Get(wire.HeaderIdempotencyKey)}
+	operation := wire.BatchOperation{
+		Op:             "put",
+		Key:            []byte(key),
+		Value:          body,
+		IfAbsent:       r.Header.Get("If-None-Match") == "*",
+		IfPresent:      r.Header.Get("If-Match") == "*",
+		IdempotencyKey: r.Header.Get(wire.HeaderIdempotencyKey),
+	}
 	if r.Method == http.MethodDelete {
 		operation.Op = "delete"
 	}
@@ -241,7 +253,12 @@ func (s *fakeStore) execute(o wire.BatchOperation) (result wire.BatchResult) {
 func (s *fakeStore) list(w http.ResponseWriter) {
 	encoder := json.NewEncoder(w)
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
-		_ = encoder.Encode(wire.Entry{Key: []byte(key), Value: []byte(s.values[key]), Revision: s.revision[key], TTL: uint64(s.ttl[key].Milliseconds())})
+		_ = encoder.Encode(wire.Entry{
+			Key:      []byte(key),
+			Value:    []byte(s.values[key]),
+			Revision: s.revision[key],
+			TTL:      uint64(s.ttl[key].Milliseconds()),
+		})
 	}
 	_ = encoder.Encode(wire.End{Complete: true, Count: len(s.values)})
 }

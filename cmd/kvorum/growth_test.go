@@ -33,7 +33,8 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	do(exitUsage, "cluster split", "which shard?")
 	do(exitUsage, "cluster split 1 --all", "which shard?")
 	do(exitFailed, "cluster split 7", "404", "there is no shard 7")
-	do(exitOK, "cluster split --all", "shard 0 splits: 128 slots for the new shard 1", "finished after", "writes to these keys waited")
+	do(exitOK, "cluster split --all", "shard 0 splits: 128 slots for the new shard 1", "finished after",
+		"writes to these keys waited")
 	do(exitFailed, "cluster split --largest", "shard 1 by size would not help", `one key that ends with "a"`) // 97 % 2
 	do(exitOK, "put other:a Ada")
 	do(exitOK, "cluster split --largest", "shard 1 splits: 0.")

@@ -12,39 +12,145 @@ import (
 
 // otherCommands maps names that other programs use to the kvorum command with the same purpose.
 var otherCommands = map[string]string{
-	"set": "put", "store": "put", "write": "put", "save": "put", "insert": "put", "create": "put --if-absent", "add": "put --if-absent", "cas": "put --if-revision=N",
-	"replace": "update", "change": "update", "modify": "update",
-	"read": "get", "cat": "get", "fetch": "get", "show": "get", "exists": "get",
-	"increment": "incr", "inc": "incr", "incrby": "incr", "decr": "incr --by=-1", "decrement": "incr --by=-1",
-	"rm": "delete", "del": "delete", "remove": "delete", "unset": "delete", "erase": "delete",
-	"ls": "list", "keys": "list --keys-only", "scan": "list", "range": "list", "dir": "list", "export": "list --json", "dump": "list --json",
-	"subscribe": "watch", "follow": "watch", "tail": "watch", "observe": "watch", "monitor": "watch --prefix=''", "flock": "lock", "mutex": "lock", "acquire": "lock",
-	"load": "import", "count": "list --count", "pttl": "ttl", "expiry": "expire", "expireat": "expire", "persist": "expire", "transaction": "txn",
-	"members": "cluster status", "nodes": "cluster status", "leader": "cluster status", "leaders": "cluster status", "info": "cluster status", "stats": "cluster status", "shards": "cluster status",
-	"server": "serve", "start": "serve", "run": "serve", "node": "serve", "daemon": "serve", "demo": "dev", "proxy": "router", "gateway": "router",
-	"ping": "health", "ready": "health", "check": "health",
+	"set":         "put",
+	"store":       "put",
+	"write":       "put",
+	"save":        "put",
+	"insert":      "put",
+	"create":      "put --if-absent",
+	"add":         "put --if-absent",
+	"cas":         "put --if-revision=N",
+	"replace":     "update",
+	"change":      "update",
+	"modify":      "update",
+	"read":        "get",
+	"cat":         "get",
+	"fetch":       "get",
+	"show":        "get",
+	"exists":      "get",
+	"increment":   "incr",
+	"inc":         "incr",
+	"incrby":      "incr",
+	"decr":        "incr --by=-1",
+	"decrement":   "incr --by=-1",
+	"rm":          "delete",
+	"del":         "delete",
+	"remove":      "delete",
+	"unset":       "delete",
+	"erase":       "delete",
+	"ls":          "list",
+	"keys":        "list --keys-only",
+	"scan":        "list",
+	"range":       "list",
+	"dir":         "list",
+	"export":      "list --json",
+	"dump":        "list --json",
+	"subscribe":   "watch",
+	"follow":      "watch",
+	"tail":        "watch",
+	"observe":     "watch",
+	"monitor":     "watch --prefix=''",
+	"flock":       "lock",
+	"mutex":       "lock",
+	"acquire":     "lock",
+	"load":        "import",
+	"count":       "list --count",
+	"pttl":        "ttl",
+	"expiry":      "expire",
+	"expireat":    "expire",
+	"persist":     "expire",
+	"transaction": "txn",
+	"members":     "cluster status",
+	"nodes":       "cluster status",
+	"leader":      "cluster status",
+	"leaders":     "cluster status",
+	"info":        "cluster status",
+	"stats":       "cluster status",
+	"shards":      "cluster status",
+	"server":      "serve",
+	"start":       "serve",
+	"run":         "serve",
+	"node":        "serve",
+	"daemon":      "serve",
+	"demo":        "dev",
+	"proxy":       "router",
+	"gateway":     "router",
+	"ping":        "health",
+	"ready":       "health",
+	"check":       "health",
 	// subcommands
-	"cluster list": "cluster status", "cluster ls": "cluster status", "cluster show": "cluster status", "cluster health": "cluster status",
-	"cluster create": "cluster init", "cluster rm": "cluster remove", "cluster delete": "cluster remove",
-	"token add": "token create", "token new": "token create", "token ls": "token list", "secret create": "secret new",
-	"token delete": "token revoke", "token rm": "token revoke", "token remove": "token revoke",
+	"cluster list":   "cluster status",
+	"cluster ls":     "cluster status",
+	"cluster show":   "cluster status",
+	"cluster health": "cluster status",
+	"cluster create": "cluster init",
+	"cluster rm":     "cluster remove",
+	"cluster delete": "cluster remove",
+	"token add":      "token create",
+	"token new":      "token create",
+	"token ls":       "token list",
+	"secret create":  "secret new",
+	"token delete":   "token revoke",
+	"token rm":       "token revoke",
+	"token remove":   "token revoke",
 }
 
 // otherFlags maps names that other programs use to the kvorum flag with the same purpose.
 var otherFlags = map[string]string{
-	"host": "endpoint", "hosts": "endpoint", "addr": "endpoint", "address": "endpoint", "url": "endpoint", "server": "endpoint", "port": "listen", "bind": "listen",
-	"nx": "if-absent", "xx": "if-present", "recursive": "prefix", "ex": "ttl", "expire": "ttl", "expires": "ttl", "expiry": "ttl", "lease": "ttl", "if-exists": "if-present", "if-not-exists": "if-absent", "create": "if-absent", "revision": "if-revision",
-	"data-dir": "data", "dir": "data", "node": "name", "id": "name", "peers": "join", "shard-count": "shards", "max": "limit", "count": "limit", "retries": "attempts", "deadline": "expires-at", "verbose": "log-level", "quiet": "log-level",
+	"host":          "endpoint",
+	"hosts":         "endpoint",
+	"addr":          "endpoint",
+	"address":       "endpoint",
+	"url":           "endpoint",
+	"server":        "endpoint",
+	"port":          "listen",
+	"bind":          "listen",
+	"nx":            "if-absent",
+	"xx":            "if-present",
+	"recursive":     "prefix",
+	"ex":            "ttl",
+	"expire":        "ttl",
+	"expires":       "ttl",
+	"expiry":        "ttl",
+	"lease":         "ttl",
+	"if-exists":     "if-present",
+	"if-not-exists": "if-absent",
+	"create":        "if-absent",
+	"revision":      "if-revision",
+	"data-dir":      "data",
+	"dir":           "data",
+	"node":          "name",
+	"id":            "name",
+	"peers":         "join",
+	"shard-count":   "shards",
+	"max":           "limit",
+	"count":         "limit",
+	"retries":       "attempts",
+	"deadline":      "expires-at",
+	"verbose":       "log-level",
+	"quiet":         "log-level",
 	// Short flags of other programs. The only short flag of kvorum is -h.
-	"v": "version", "c": "config", "e": "endpoint", "n": "limit", "p": "prefix", "t": "timeout", "d": "data",
+	"v": "version",
+	"c": "config",
+	"e": "endpoint",
+	"n": "limit",
+	"p": "prefix",
+	"t": "timeout",
+	"d": "data",
 }
 
 // misplacedFlags maps a command plus a flag that the command does not have to the command that the
 // user probably wants.
 var misplacedFlags = map[string]string{
-	"get --prefix": "list --prefix=PREFIX", "get --keys-only": "list --keys-only", "get --limit": "list --limit=N",
-	"get --ttl": "ttl KEY", "get --watch": "watch KEY", "list --watch": "watch --prefix=PREFIX",
-	"delete --ttl": "expire KEY DURATION", "expire --ttl": "expire KEY DURATION", "expire --expires-at": "expire KEY TIME",
+	"get --prefix":        "list --prefix=PREFIX",
+	"get --keys-only":     "list --keys-only",
+	"get --limit":         "list --limit=N",
+	"get --ttl":           "ttl KEY",
+	"get --watch":         "watch KEY",
+	"list --watch":        "watch --prefix=PREFIX",
+	"delete --ttl":        "expire KEY DURATION",
+	"expire --ttl":        "expire KEY DURATION",
+	"expire --expires-at": "expire KEY TIME",
 }
 
 // noSuchCommand returns the error for the unknown command word, with a suggestion. rest is the
@@ -113,7 +219,7 @@ func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error
 	if l.name() == "lock " && len(l.own) > 1 {
 		return fmt.Errorf("%s; if it is for %s, put -- before that command", message, shellWord(l.own[1]))
 	}
-	isMeantAsFlag := strings.HasPrefix(given, "--") && (meant != "" || hasValue && flags[name] != nil)
+	isMeantAsFlag := strings.HasPrefix(given, "--") && (meant != "" || (hasValue && flags[name] != nil))
 	if isMeantAsFlag || len(l.own) >= len(l.command.Positional) {
 		return errors.New(message)
 	}
@@ -127,13 +233,15 @@ func (l commandLine) tooMany(most int) error {
 	for _, arg := range l.own {
 		if strings.HasPrefix(arg, "–") || strings.HasPrefix(arg, "—") {
 			// Word processors replace two hyphens by a dash.
-			return fmt.Errorf("unexpected argument %s: it begins with a long dash; flags begin with two hyphens, --", arg)
+			return fmt.Errorf("unexpected argument %s: it begins with a long dash; flags begin with two hyphens, --",
+				arg)
 		}
 	}
 	first := l.own[most]
 	if slices.Contains(l.words, "put") || slices.Contains(l.words, "update") {
 		l.own = append(slices.Clone(l.own[:most-1]), strings.Join(l.own[most-1:], " "))
-		return fmt.Errorf("unexpected argument %s: a value with spaces goes in quotes, as in: %s", first, commandText(l.inWrittenOrder()))
+		return fmt.Errorf("unexpected argument %s: a value with spaces goes in quotes, as in: %s",
+			first, commandText(l.inWrittenOrder()))
 	}
 	if meant, ok := l.withExtraArgument(most); ok {
 		return fmt.Errorf("unexpected argument %s: did you mean '%s'?", first, commandText(meant.inWrittenOrder()))

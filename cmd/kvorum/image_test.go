@@ -25,8 +25,24 @@ func TestImageKnowsItsCommit(t *testing.T) {
 		revision string
 		want     string
 	}{
-		"on a branch":       {map[string]string{"HEAD": "ref: refs/heads/a/b\n", "refs/heads/a/b": commit + "\n", "packed-refs": other + " refs/heads/a/b\n"}, "", commit},
-		"after git gc":      {map[string]string{"HEAD": "ref: refs/heads/main\n", "packed-refs": "# pack-refs\n" + other + " refs/heads/main2\n" + commit + " refs/heads/main\n^" + other + "\n"}, "", commit},
+		"on a branch": {
+			map[string]string{
+				"HEAD":           "ref: refs/heads/a/b\n",
+				"refs/heads/a/b": commit + "\n",
+				"packed-refs":    other + " refs/heads/a/b\n",
+			},
+			"",
+			commit,
+		},
+		"after git gc": {
+			map[string]string{
+				"HEAD": "ref: refs/heads/main\n",
+				"packed-refs": "# pack-refs\n" + other + " refs/heads/main2\n" + commit +
+					" refs/heads/main\n^" + other + "\n",
+			},
+			"",
+			commit,
+		},
 		"detached":          {map[string]string{"HEAD": commit + "\n"}, "", commit},
 		"nothing committed": {map[string]string{"HEAD": "ref: refs/heads/main\n"}, "", ""},
 		"no clone":          {nil, "", ""},
@@ -42,7 +58,8 @@ func TestImageKnowsItsCommit(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, err := shell(t, "sh", "cd \"$DIRECTORY\"; commit="+script+`printf %s "$commit"`, "DIRECTORY="+directory, "REVISION="+test.revision)
+		got, err := shell(t, "sh", "cd \"$DIRECTORY\"; commit="+script+`printf %s "$commit"`,
+			"DIRECTORY="+directory, "REVISION="+test.revision)
 		if err != nil || got != test.want {
 			t.Errorf("%s: %q, want %q: %v", name, got, test.want, err)
 		}

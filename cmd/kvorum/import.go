@@ -23,9 +23,9 @@ type importCmd struct {
 
 // Help is shown by 'kvorum import --help'.
 func (*importCmd) Help() string {
-	return `Lines of one key are stored in their order. An invalid line, such as one whose key is too long, is reported and
-skipped, and the exit code is 1. If the command is interrupted or gives up, the exit code is 1, or 3 if the outcome of
-some lines is unknown. With --progress the same command then resumes.
+	return `Lines of one key are stored in their order. An invalid line, such as one whose key is too long, is
+reported and skipped, and the exit code is 1. If the command is interrupted or gives up, the exit code is 1, or 3 if
+the outcome of some lines is unknown. With --progress the same command then resumes.
 
     kvorum list --json > all.json
     kvorum import all.json --progress all.progress
@@ -89,16 +89,19 @@ func openInput(p *program, path string) (in io.ReadCloser, size int64, err error
 // report prints the counts on standard output and returns what went wrong as the error.
 func (c *importCmd) report(p *program, now, before importer.State, took time.Duration, failure error) error {
 	stored, refused := now.Stored-before.Stored, now.Refused-before.Refused
-	fmt.Fprintf(p.stdout, "%s stored in %s (%.0f/s), %d refused", counted(stored, "line"), took.Round(10*time.Millisecond), float64(stored)/took.Seconds(), refused)
+	fmt.Fprintf(p.stdout, "%s stored in %s (%.0f/s), %d refused",
+		counted(stored, "line"), took.Round(10*time.Millisecond), float64(stored)/took.Seconds(), refused)
 	if before.Line > 0 {
 		fmt.Fprintf(p.stdout, "; %d stored, %d refused with the earlier runs", now.Stored, now.Refused)
 	}
 	fmt.Fprintln(p.stdout)
 	switch {
 	case failure != nil && c.Progress != "":
-		return fmt.Errorf("import stopped; all is stored up to line %d, run the same command again to continue: %w", now.Line, failure)
+		return fmt.Errorf("import stopped; all is stored up to line %d, run the same command again to continue: %w",
+			now.Line, failure)
 	case failure != nil:
-		return fmt.Errorf("import stopped; all is stored up to line %d (with --progress FILE the command could resume from there): %w", now.Line, failure)
+		return fmt.Errorf("import stopped; all is stored up to line %d (with --progress FILE the command could "+
+			"resume from there): %w", now.Line, failure)
 	case refused > 0:
 		return fmt.Errorf("%s refused", counted(refused, "line was", "lines were"))
 	}

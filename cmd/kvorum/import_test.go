@@ -92,7 +92,10 @@ not json
 	if code != exitFailed || !strings.Contains(stdout, "3 lines stored") || !strings.Contains(stdout, "4 refused") {
 		t.Error(stdout, code)
 	}
-	for _, want := range []string{"line 4 refused: not an entry: no value", "line 5 refused: not an entry", "line 6 refused: no key", "line 7 refused: 413 value-too-large", "kvorum: 4 lines were refused"} {
+	for _, want := range []string{
+		"line 4 refused: not an entry: no value", "line 5 refused: not an entry", "line 6 refused: no key",
+		"line 7 refused: 413 value-too-large", "kvorum: 4 lines were refused",
+	} {
 		if !strings.Contains(stderr, want) {
 			t.Errorf("%q does not contain %q", stderr, want)
 		}
@@ -100,7 +103,8 @@ not json
 	if s.ttl["a"] != 0 || s.ttl["c"] != 5*time.Second {
 		t.Errorf("%v", s.ttl)
 	}
-	if _, stored := s.values["b"]; stored || s.values["a"] != "1" || s.values["\xff"] != "\x00\x01" || s.values["c"] != "last, without a line end" {
+	_, stored := s.values["b"]
+	if stored || s.values["a"] != "1" || s.values["\xff"] != "\x00\x01" || s.values["c"] != "last, without a line end" {
 		t.Errorf("%q", s.values)
 	}
 }
@@ -166,7 +170,10 @@ func TestImportResumesWithoutRepeating(t *testing.T) {
 		s.batch(discard{}, r)
 		panic(http.ErrAbortHandler)
 	}
-	args := []string{"import", "--lines", words, "--progress", progress, "--batch=50", "--retry-for=300ms", "--attempts=1", "--endpoint", url}
+	args := []string{
+		"import", "--lines", words, "--progress", progress, "--batch=50", "--retry-for=300ms", "--attempts=1",
+		"--endpoint", url,
+	}
 	stdout, stderr, code := kvorum(t, "", args...)
 	if code != exitUnknown || !strings.Contains(stderr, "run the same command again to continue") {
 		t.Fatal(stdout, stderr, code)
@@ -177,7 +184,8 @@ func TestImportResumesWithoutRepeating(t *testing.T) {
 	}
 	s.set(func(s *fakeStore) { s.before = nil })
 	stdout, stderr, code = kvorum(t, "", args...)
-	if code != exitOK || !strings.Contains(stderr, "resuming after line "+strconv.FormatInt(first.Line, 10)) || !strings.Contains(stdout, "5000 stored, 0 refused with the earlier runs") {
+	if code != exitOK || !strings.Contains(stderr, "resuming after line "+strconv.FormatInt(first.Line, 10)) ||
+		!strings.Contains(stdout, "5000 stored, 0 refused with the earlier runs") {
 		t.Fatal(stdout, stderr, code)
 	}
 	s.checkWords(t, 5000)
@@ -217,7 +225,9 @@ func TestInterruptedImportSaysHowToResume(t *testing.T) {
 		}
 		return false
 	}
-	args := []string{"import", "--lines", words, "--progress", progress, "--batch=50", "--parallel=2", "--endpoint", url}
+	args := []string{
+		"import", "--lines", words, "--progress", progress, "--batch=50", "--parallel=2", "--endpoint", url,
+	}
 	_, stderr, code := kvorumIn(ctx, "", args...)
 	if code != exitUnknown || !strings.Contains(stderr, "interrupted") {
 		t.Fatal(stderr, code)

@@ -20,13 +20,16 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 	_, url := newFakeStore(t)
 	progress := filepath.Join(t.TempDir(), "progress")
 	begin := func(file string, flags ...string) (string, int) {
-		_, stderr, code := kvorum(t, "", append([]string{"import", file, "--progress", progress, "--endpoint", url}, flags...)...)
+		_, stderr, code := kvorum(t, "", append([]string{
+			"import", file, "--progress", progress, "--endpoint", url,
+		}, flags...)...)
 		return stderr, code
 	}
 	if stderr, code := begin(wordFile(t, 100), "--lines"); code != exitOK {
 		t.Fatal(stderr)
 	}
-	if stderr, code := begin(writeFile(t, "other", strings.Repeat("other\n", 1000)), "--lines"); code != exitFailed || !strings.Contains(stderr, "does not begin as") {
+	stderr, code := begin(writeFile(t, "other", strings.Repeat("other\n", 1000)), "--lines")
+	if code != exitFailed || !strings.Contains(stderr, "does not begin as") {
 		t.Error(stderr, code)
 	}
 	if stderr, code := begin(wordFile(t, 10), "--lines"); code != exitFailed || !strings.Contains(stderr, "shorter") {
@@ -42,7 +45,8 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 		if err := os.WriteFile(progress, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if stderr, code := begin(wordFile(t, 100), "--lines"); code != exitFailed || !strings.Contains(stderr, "remove") {
+		stderr, code := begin(wordFile(t, 100), "--lines")
+		if code != exitFailed || !strings.Contains(stderr, "remove") {
 			t.Error(stderr, code)
 		}
 	}
@@ -59,7 +63,8 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 		return true
 	}
 	started := time.Now()
-	if _, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 100), "--endpoint", url); code == exitOK || time.Since(started) > 20*time.Second {
+	if _, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 100), "--endpoint", url); code == exitOK ||
+		time.Since(started) > 20*time.Second {
 		t.Error(stderr, code)
 	}
 	refusals := 0
@@ -77,7 +82,8 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 		t.Error(stderr, code)
 	}
 	s.checkWords(t, 100)
-	if _, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 100), "--no-idempotency-keys", "--endpoint", url); code != exitOK || s.executed != 200 {
+	if _, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 100), "--no-idempotency-keys", "--endpoint",
+		url); code != exitOK || s.executed != 200 {
 		t.Error(stderr, code, s.executed)
 	}
 }
@@ -108,9 +114,11 @@ func TestImportIntoFullStoreSaysWhy(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	var stdout strings.Builder
 	stderr := &untilSaid{text: "507 memory-quota", then: interrupt}
-	code := run(ctx, []string{"import", "--lines", "--parallel=1", wordFile(t, 100), "--endpoint", url}, strings.NewReader(""), &stdout, stderr)
+	code := run(ctx, []string{"import", "--lines", "--parallel=1", wordFile(t, 100), "--endpoint", url},
+		strings.NewReader(""), &stdout, stderr)
 	said := stderr.said.String()
-	if code != exitFailed || strings.Count(said, "507 memory-quota") != 1 || !strings.Contains(said, "interrupted") || strings.Contains(said, "no connection") {
+	if code != exitFailed || strings.Count(said, "507 memory-quota") != 1 || !strings.Contains(said, "interrupted") ||
+		strings.Contains(said, "no connection") {
 		t.Errorf("code %d: %s", code, said)
 	}
 }
@@ -157,7 +165,8 @@ func TestLargeValueIsImportedAlone(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
 	large := strings.Repeat("v", bulk.BatchBytes+1)
-	in := `{"key":"a","value":"1"}` + "\n" + `{"key":"large","value":"` + large + `"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
+	in := `{"key":"a","value":"1"}` + "\n" + `{"key":"large","value":"` + large + `"}` + "\n" +
+		`{"key":"b","value":"2"}` + "\n"
 	if stdout, stderr, code := kvorum(t, in, "import", "-", "--parallel=1", "--endpoint", url); code != exitOK {
 		t.Fatal(stdout, stderr, code)
 	}

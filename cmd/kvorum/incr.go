@@ -21,7 +21,8 @@ type incrCmd struct {
 
 // Help is shown by 'kvorum incr --help'.
 func (*incrCmd) Help() string {
-	return "An absent key counts as 0. --ttl and --expires-at apply only if this command creates the key: an existing key keeps its expiry. " +
+	return "An absent key counts as 0. --ttl and --expires-at apply only if this command creates the key: " +
+		"an existing key keeps its expiry. " +
 		"Exit code 4: the sum would be out of range, and nothing was changed."
 }
 

@@ -63,11 +63,21 @@ func (c *listCmd) listOptions() (o client.ListOptions, err error) {
 	case c.Limit < 0:
 		return o, cli.Usagef("--limit %d is negative", c.Limit)
 	case c.Count && (c.Limit > 0 || c.Delimiter != "" || c.Reverse || c.KeysOnly):
-		return o, cli.Usagef("--count counts all keys of --prefix, --start and --end: leave out --limit, --delimiter, --reverse and --keys-only")
+		return o, cli.Usagef("--count counts all keys of --prefix, --start and --end: leave out --limit, " +
+			"--delimiter, --reverse and --keys-only")
 	case c.Snapshot && wire.Consistency(c.Consistency) != wire.Linearizable:
 		return o, cli.Usagef("--snapshot is always linearizable: leave it out, or use --consistency linearizable")
 	}
-	o = client.ListOptions{Prefix: c.Prefix, Start: c.Start, End: c.End, Delimiter: c.Delimiter, Reverse: c.Reverse, KeysOnly: c.KeysOnly, Limit: c.Limit, Snapshot: c.Snapshot}
+	o = client.ListOptions{
+		Prefix:    c.Prefix,
+		Start:     c.Start,
+		End:       c.End,
+		Delimiter: c.Delimiter,
+		Reverse:   c.Reverse,
+		KeysOnly:  c.KeysOnly,
+		Limit:     c.Limit,
+		Snapshot:  c.Snapshot,
+	}
 	for _, text := range []*string{&o.Prefix, &o.Start, &o.End, &o.Delimiter} {
 		if *text, err = asQuoted(*text, c.Quoted); err != nil {
 			return o, err

@@ -30,10 +30,10 @@ type lockCmd struct {
 
 // Help is shown by 'kvorum lock --help'.
 func (*lockCmd) Help() string {
-	return `The exit code is that of the command, or 4 if somebody else has the lock. If the lock is lost, because the cluster cannot
-be reached, the command gets SIGTERM and soon after SIGKILL, and the exit code is 1. KVORUM_LOCK_TOKEN is a number that
-is higher than those of all earlier holders. KVORUM_LOCK_CONDITION is a comparison for transactions
-('kvorum txn') that holds as long as this command has the lock.
+	return `The exit code is that of the command, or 4 if somebody else has the lock. If the lock is lost, because
+the cluster cannot be reached, the command gets SIGTERM and soon after SIGKILL, and the exit code is 1.
+KVORUM_LOCK_TOKEN is a number that is higher than those of all earlier holders. KVORUM_LOCK_CONDITION is a
+comparison for transactions ('kvorum txn') that holds as long as this command has the lock.
 
 Waiters get the lock in order of arrival. On Linux it is held until the child processes of the command have ended, too,
 and they are killed if this program is killed.
@@ -115,7 +115,8 @@ func (c *lockCmd) execute(p *program, held *lock.Lock) error {
 	if err != nil {
 		return err
 	}
-	cmd.Env = append(os.Environ(), fmt.Sprint("KVORUM_LOCK_TOKEN=", held.Token()), fmt.Sprintf("KVORUM_LOCK_CONDITION=%s", condition))
+	cmd.Env = append(os.Environ(), fmt.Sprint("KVORUM_LOCK_TOKEN=", held.Token()),
+		fmt.Sprintf("KVORUM_LOCK_CONDITION=%s", condition))
 	group, err := startGroup(cmd)
 	if err != nil {
 		return err

@@ -33,16 +33,60 @@ func TestLockRunsCommand(t *testing.T) {
 	}{
 		"output, token, code": {nil, `test "$KVORUM_LOCK_TOKEN" -gt 0 && cat && exit 7`, "in", "in", "", 7},
 		"ended by a signal":   {nil, "kill -9 $$", "", "", "", 137},
-		"held, no wait":       {nil, nested + " --wait=0s -- echo no", "", "", `lock "a": another process has the lock: process `, exitNotMatched},
-		"held, short wait":    {nil, nested + " --wait=2s -- echo no", "", "", `lock "a": another process has the lock: process `, exitNotMatched},
-		"condition":           {nil, `printf '{"compare":[%s],"then":[{"op":"get","key":"b"}]}' "$KVORUM_LOCK_CONDITION" | TEST_IS_KVORUM=1 ` + ownProgram(t) + " txn --endpoint=" + url + " >/dev/null", "", "", "", 0},
-		"a child of it, lost": {[]string{"--ttl=300ms"}, "curl -s -X DELETE " + url + "/v1/kv/lock:a; sh -c 'while :; do :; done'; true", "", "", "the lock was lost", exitFailed},
-		"the lock is lost":    {[]string{"--ttl=300ms"}, "curl -s -X DELETE " + url + "/v1/kv/lock:a; read never", "", "", "the lock was lost", exitFailed},
-		"deaf, and lost":      {[]string{"--ttl=300ms"}, "trap '' TERM; curl -s -X DELETE " + url + "/v1/kv/lock:a; while :; do :; done", "", "", "the lock was lost", exitFailed},
+		"held, no wait": {
+			nil,
+			nested + " --wait=0s -- echo no",
+			"",
+			"",
+			`lock "a": another process has the lock: process `,
+			exitNotMatched,
+		},
+		"held, short wait": {
+			nil,
+			nested + " --wait=2s -- echo no",
+			"",
+			"",
+			`lock "a": another process has the lock: process `,
+			exitNotMatched,
+		},
+		"condition": {
+			nil,
+			`printf '{"compare":[%s],"then":[{"op":"get","key":"b"}]}' "$KVORUM_LOCK_CONDITION" | TEST_IS_KVORUM=1 ` +
+				ownProgram(t) + " txn --endpoint=" + url + " >/dev/null",
+			"",
+			"",
+			"",
+			0,
+		},
+		"a child of it, lost": {
+			[]string{"--ttl=300ms"},
+			"curl -s -X DELETE " + url + "/v1/kv/lock:a; sh -c 'while :; do :; done'; true",
+			"",
+			"",
+			"the lock was lost",
+			exitFailed,
+		},
+		"the lock is lost": {
+			[]string{"--ttl=300ms"},
+			"curl -s -X DELETE " + url + "/v1/kv/lock:a; read never",
+			"",
+			"",
+			"the lock was lost",
+			exitFailed,
+		},
+		"deaf, and lost": {
+			[]string{"--ttl=300ms"},
+			"trap '' TERM; curl -s -X DELETE " + url + "/v1/kv/lock:a; while :; do :; done",
+			"",
+			"",
+			"the lock was lost",
+			exitFailed,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// A process of its own, as in-process its standard input would not be a file.
-			cmd := exec.Command(ownProgram(t), append(append([]string{"lock", "a", "--endpoint=" + url}, test.args...), "--", "sh", "-c", test.script)...)
+			cmd := exec.Command(ownProgram(t), append(append([]string{"lock", "a", "--endpoint=" + url}, test.args...),
+				"--", "sh", "-c", test.script)...)
 			cmd.Env = append(os.Environ(), actAsProgram+"=1")
 			var stderr strings.Builder
 			cmd.Stderr = &stderr
@@ -55,7 +99,9 @@ func TestLockRunsCommand(t *testing.T) {
 				in.Close()
 			}
 			stdout, _ := cmd.Output()
-			if code := cmd.ProcessState.ExitCode(); code != test.code || string(stdout) != test.stdout || !strings.Contains(stderr.String(), test.stderr) || test.stderr == "" && stderr.String() != "" {
+			code := cmd.ProcessState.ExitCode()
+			if code != test.code || string(stdout) != test.stdout || !strings.Contains(stderr.String(), test.stderr) ||
+				(test.stderr == "" && stderr.String() != "") {
 				t.Errorf("exit code %d, want %d\n%s\n%s", code, test.code, stdout, stderr.String())
 			}
 			if item, err := kv.Get(t.Context(), "lock:a"); err == nil {
@@ -63,7 +109,8 @@ func TestLockRunsCommand(t *testing.T) {
 			}
 		})
 	}
-	if _, stderr, code := kvorum(t, "", "lock", "a", "--endpoint=127.0.0.1:1", "--", "no-such-program"); code != exitFailed || !strings.Contains(stderr, "not found") {
+	_, stderr, code := kvorum(t, "", "lock", "a", "--endpoint=127.0.0.1:1", "--", "no-such-program")
+	if code != exitFailed || !strings.Contains(stderr, "not found") {
 		t.Errorf("%d %s", code, stderr)
 	}
 }
@@ -74,7 +121,8 @@ func TestLockPassesSignals(t *testing.T) {
 	url := testcluster.Start(t)
 	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
 	for _, passed := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGUSR1} {
-		const script = `trap 'echo heard; read line; exit 5' TERM INT HUP USR1; echo ready; while :; do sleep 0.01; done`
+		const script = `trap 'echo heard; read line; exit 5' TERM INT HUP USR1; echo ready; while :; ` +
+			`do sleep 0.01; done`
 		cmd := exec.Command(ownProgram(t), "lock", "a", "--endpoint="+url, "--", "sh", "-c", script)
 		cmd.Env = append(os.Environ(), actAsProgram+"=1")
 		in, _ := cmd.StdinPipe()
@@ -97,7 +145,10 @@ func TestLockPassesSignals(t *testing.T) {
 			t.Errorf("%s: the lock is free while the command runs: %v", passed, err)
 		}
 		ended := make(chan struct{})
-		go func() { _ = cmd.Wait(); close(ended) }()
+		go func() {
+			_ = cmd.Wait()
+			close(ended)
+		}()
 		if passed == syscall.SIGTERM {
 			select { // other commands may not take longer after an interrupt
 			case <-ended:
@@ -135,7 +186,8 @@ func TestLockWithWaitShorterThanARequest(t *testing.T) {
 	if _, stderr, code := kvorum(t, "", "put", "lock:a", "taken", "--endpoint="+url); code != exitOK {
 		t.Fatal(stderr)
 	}
-	if _, stderr, code := kvorum(t, "", args...); code != exitNotMatched || strings.Contains(stderr, "is a node running") {
+	_, stderr, code := kvorum(t, "", args...)
+	if code != exitNotMatched || strings.Contains(stderr, "is a node running") {
 		t.Errorf("a taken lock: exit code %d, %s", code, stderr)
 	}
 }
@@ -151,7 +203,11 @@ func TestLockIsNotSuspendedWithoutItsCommand(t *testing.T) {
 	if err := errors.Join(err, cmd.Start(), stdout.Close()); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait(); out.Close() }()
+	defer func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		out.Close()
+	}()
 	_ = out.SetReadDeadline(time.Now().Add(20 * time.Second))
 	lines := bufio.NewScanner(out)
 	lines.Scan()
@@ -186,7 +242,12 @@ type supervised struct {
 // superviseScript returns when the script has printed a line.
 func superviseScript(t *testing.T, script string) *supervised {
 	t.Helper()
-	s := &supervised{cmd: exec.Command("sh", "-c", script), signals: make(chan os.Signal, 1), lost: make(chan struct{}), result: make(chan error, 1)}
+	s := &supervised{
+		cmd:     exec.Command("sh", "-c", script),
+		signals: make(chan os.Signal, 1),
+		lost:    make(chan struct{}),
+		result:  make(chan error, 1),
+	}
 	stdin, in, err1 := os.Pipe()
 	out, stdout, err2 := os.Pipe()
 	s.in, s.out, s.cmd.Stdin, s.cmd.Stdout = in, out, stdin, stdout
@@ -194,7 +255,11 @@ func superviseScript(t *testing.T, script string) *supervised {
 	if err := errors.Join(err1, err2, err3, stdin.Close(), stdout.Close()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { group.close(); in.Close(); out.Close() })
+	t.Cleanup(func() {
+		group.close()
+		in.Close()
+		out.Close()
+	})
 	go func() { s.result <- (&lockCmd{TTL: time.Second}).supervise(group, s.signals, s.lost) }()
 	_ = out.SetReadDeadline(time.Now().Add(10 * time.Second))
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
@@ -227,7 +292,8 @@ func TestLockEndsChildProcesses(t *testing.T) {
 
 func TestLockIsHeldForBackgroundJobs(t *testing.T) {
 	// The job prints its line when the command is gone.
-	const script = `exec 3<&0; (trap '' TERM; while kill -0 $$; do sleep 0.01; done; echo alone; read line <&3) & exit 7`
+	const script = `exec 3<&0; (trap '' TERM; while kill -0 $$; do sleep 0.01; done; echo alone; ` +
+		`read line <&3) & exit 7`
 	for name, test := range map[string]struct {
 		end  func(*supervised)
 		want error
@@ -261,7 +327,8 @@ func TestLockIsNotHeldForZombies(t *testing.T) {
 }
 
 func TestLockUnderNohupIgnoresHangups(t *testing.T) {
-	cmd := exec.Command("nohup", ownProgram(t), "lock", "a", "--endpoint="+testcluster.Start(t), "--", "sh", "-c", "kill -HUP $PPID $$; echo alive")
+	cmd := exec.Command("nohup", ownProgram(t), "lock", "a", "--endpoint="+testcluster.Start(t), "--", "sh", "-c",
+		"kill -HUP $PPID $$; echo alive")
 	cmd.Env = append(os.Environ(), actAsProgram+"=1")
 	if out, err := cmd.Output(); err != nil || string(out) != "alive\n" {
 		t.Errorf("%q, %v", out, err)

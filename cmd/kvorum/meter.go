@@ -75,7 +75,8 @@ func (m *plainMeter) Show(stored, offset int64) {
 	if m.size > 0 {
 		share = fmt.Sprintf(" of %s (%d %%)", byteSize(m.size), min(100, 100*offset/m.size))
 	}
-	fmt.Fprintf(m.progress, "%d %s, %s%s after %s\n", stored, m.done, byteSize(offset), share, time.Since(m.started).Round(time.Second))
+	fmt.Fprintf(m.progress, "%d %s, %s%s after %s\n",
+		stored, m.done, byteSize(offset), share, time.Since(m.started).Round(time.Second))
 }
 
 func (m *plainMeter) Say(text string) { fmt.Fprintln(m.w, text) }

@@ -63,7 +63,8 @@ func TestMakeTargetsInPagesExist(t *testing.T) {
 	makefile := "\n" + readPage(t, "../../Makefile")
 	found := 0
 	for _, path := range allPages(t) {
-		for _, call := range regexp.MustCompile("(?m)(?:`|^|&& )make ([a-z0-9-]+)").FindAllStringSubmatch(readPage(t, path), -1) {
+		for _, call := range regexp.MustCompile("(?m)(?:`|^|&& )make ([a-z0-9-]+)").
+			FindAllStringSubmatch(readPage(t, path), -1) {
 			if found++; !strings.Contains(makefile, "\n"+call[1]+":") {
 				t.Errorf("%s names make %s, which the Makefile does not have", path, call[1])
 			}

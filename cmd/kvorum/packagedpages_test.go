@@ -9,7 +9,8 @@ import (
 
 func TestLinksBetweenPackagedPages(t *testing.T) {
 	root := t.TempDir()
-	if out, err := exec.CommandContext(t.Context(), "python3", "../../deploy/release/pages.py", root).CombinedOutput(); err != nil {
+	out, err := exec.CommandContext(t.Context(), "python3", "../../deploy/release/pages.py", root).CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	checkLinks(t, pagesUnder(t, root))

@@ -77,7 +77,8 @@ func TestCommandsInPagesParse(t *testing.T) {
 			seen++
 			c := new(commands)
 			parser := quietParser(t, c)
-			args = strings.NewReplacer("'still here'", "still-here", "serve ...", "serve --config "+settings, "--secret-file secret ", "--secret-file "+filepath.Join(directory, "secret")+" ").Replace(args)
+			args = strings.NewReplacer("'still here'", "still-here", "serve ...", "serve --config "+settings,
+				"--secret-file secret ", "--secret-file "+filepath.Join(directory, "secret")+" ").Replace(args)
 			parsed, err := parser.Parse(strings.Fields(args))
 			if err != nil {
 				t.Errorf("%s: kvorum %s: %v", name, args, err)
@@ -101,7 +102,8 @@ func TestCommandsInPagesParse(t *testing.T) {
 func TestServiceFileStartsANode(t *testing.T) {
 	directory := t.TempDir()
 	writeSettings(t, readPage(t, "../../docs/deploy.md"), directory)
-	start := regexp.MustCompile(`(?m)^ExecStart=kvorum (.*)$`).FindStringSubmatch(readPage(t, "../../deploy/kvorum.service"))
+	start := regexp.MustCompile(`(?m)^ExecStart=kvorum (.*)$`).
+		FindStringSubmatch(readPage(t, "../../deploy/kvorum.service"))
 	if start == nil {
 		t.Fatal("the service does not start kvorum")
 	}
@@ -131,7 +133,8 @@ func TestREADMEHasTheMeasuredFigures(t *testing.T) {
 // TestAlertsAreExplained checks that docs/operate.md has a row for each alert, in the same order.
 func TestAlertsAreExplained(t *testing.T) {
 	var alerts, rows []string
-	for _, alert := range regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readPage(t, "../../deploy/observe/alerts.yml"), -1) {
+	for _, alert := range regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readPage(t,
+		"../../deploy/observe/alerts.yml"), -1) {
 		alerts = append(alerts, alert[1])
 	}
 	_, table, _ := strings.Cut(readPage(t, "../../docs/operate.md"), "| alert | meaning | what to do |")
@@ -174,7 +177,8 @@ func TestCommandsInHelpTextsAreValid(t *testing.T) {
 // TestConfigurationPageListsAllFlags compares the tables of the page with the flags of the servers.
 func TestConfigurationPageListsAllFlags(t *testing.T) {
 	defaults := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| \\**`--([a-z-]+)`\\** \\| (.*?) \\|").FindAllStringSubmatch(readPage(t, "../../docs/configuration.md"), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| \\**`--([a-z-]+)`\\** \\| (.*?) \\|").
+		FindAllStringSubmatch(readPage(t, "../../docs/configuration.md"), -1) {
 		defaults[row[1]] = strings.Trim(row[2], "`")
 	}
 	parser := quietParser(t, new(commands))
@@ -188,7 +192,7 @@ func TestConfigurationPageListsAllFlags(t *testing.T) {
 				if slices.Contains([]string{"help", "config", "version"}, flag.Name) {
 					continue
 				}
-				if !found || flag.HasDefault && documented != flag.Default {
+				if !found || (flag.HasDefault && documented != flag.Default) {
 					t.Errorf("%s --%s: default %q, the page says %q", command.Name, flag.Name, flag.Default, documented)
 				}
 			}

@@ -50,7 +50,9 @@ func startGroup(cmd *exec.Cmd) (*processGroup, error) {
 	// lock. So catch and drop the stop signals. They must not be ignored instead, because the
 	// command would inherit that setting.
 	signal.Notify(g.dropped, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
-	cmd.Args = append([]string{groupLeaderName, strconv.Itoa(g.pipe[0]), strconv.Itoa(g.pipe[1]), cmd.Path}, cmd.Args...)
+	cmd.Args = append([]string{
+		groupLeaderName, strconv.Itoa(g.pipe[0]), strconv.Itoa(g.pipe[1]), cmd.Path,
+	}, cmd.Args...)
 	cmd.Path, cmd.SysProcAttr = "/proc/self/exe", &syscall.SysProcAttr{Setpgid: true}
 	g.terminal = openControllingTerminal()
 	g.terminal.giveAtStart(cmd)
@@ -86,7 +88,10 @@ func killGroupOnClose(descriptor string) error {
 		return err
 	}
 	for _, setting := range [][2]int{
-		{unix.F_SETOWN, -os.Getpid()}, {unix.F_SETSIG, int(unix.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}, {unix.F_SETFD, unix.FD_CLOEXEC},
+		{unix.F_SETOWN, -os.Getpid()},
+		{unix.F_SETSIG, int(unix.SIGKILL)},
+		{unix.F_SETFL, unix.O_ASYNC},
+		{unix.F_SETFD, unix.FD_CLOEXEC},
 	} {
 		if _, err := unix.FcntlInt(uintptr(fd), setting[0], setting[1]); err != nil {
 			return os.NewSyscallError("fcntl", err)

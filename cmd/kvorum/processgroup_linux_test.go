@@ -33,7 +33,8 @@ func TestKilledLockLeavesNoProcess(t *testing.T) {
 		"after the command": `(while kill -0 $$; do sleep 0.01; done; kill -9 $PPID; sleep 60) &`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			cmd := exec.Command(ownProgram(t), "lock", name, "--endpoint="+url, "--", "sh", "-c", "trap '' HUP TERM IO; echo started >&3; "+script)
+			cmd := exec.Command(ownProgram(t), "lock", name, "--endpoint="+url, "--", "sh", "-c",
+				"trap '' HUP TERM IO; echo started >&3; "+script)
 			cmd.Env = append(os.Environ(), actAsProgram+"=1")
 			if name == "in a terminal" {
 				useTerminal(t, cmd)
@@ -62,10 +63,13 @@ func TestCommandOfLockUsesTheTerminal(t *testing.T) {
 		script string
 		dialog []string // output and input in turns
 	}{
-		"alone":              {"exec " + lock + reads, []string{"ready", "1\n", "got 1", ctrlZ + "2\n", "got 2"}},
-		"in a script":        {lock + reads + "; read b; echo then $b", []string{"ready", "1\n2\n3\n", "then 3"}},
-		"Ctrl-C":             {"exec " + lock + sleeps, []string{"ready", ctrlC, "interrupted"}},
-		"Ctrl-C in a script": {"trap 'echo script, too' INT; " + lock + sleeps + "; true", []string{"ready", ctrlC, "interrupted", "", "script, too"}},
+		"alone":       {"exec " + lock + reads, []string{"ready", "1\n", "got 1", ctrlZ + "2\n", "got 2"}},
+		"in a script": {lock + reads + "; read b; echo then $b", []string{"ready", "1\n2\n3\n", "then 3"}},
+		"Ctrl-C":      {"exec " + lock + sleeps, []string{"ready", ctrlC, "interrupted"}},
+		"Ctrl-C in a script": {
+			"trap 'echo script, too' INT; " + lock + sleeps + "; true",
+			[]string{"ready", ctrlC, "interrupted", "", "script, too"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", test.script)

@@ -30,7 +30,8 @@ func shellWord(s string) string {
 		case c == '\'' || c == '\\':
 			b.WriteString(`\` + string(c))
 		case c < ' ' || c > '~':
-			fmt.Fprintf(&b, `\%03o`, c) // an octal escape ends after three digits, so it cannot absorb the next character
+			// an octal escape ends after three digits, so it cannot absorb the next character
+			fmt.Fprintf(&b, `\%03o`, c)
 		default:
 			b.WriteByte(c)
 		}
@@ -82,7 +83,7 @@ func isPrintable(s string) bool {
 // Invalid UTF-8 is quoted only if forPeople is set; programs get the original bytes.
 func printable(s string, forPeople bool) string {
 	control := strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
-	if s == "" || s[0] == '"' || control || forPeople && !isPrintable(s) {
+	if s == "" || s[0] == '"' || control || (forPeople && !isPrintable(s)) {
 		return strconv.Quote(s)
 	}
 	return s
@@ -95,7 +96,8 @@ func unquoted(s string) (string, error) {
 	}
 	text, err := strconv.Unquote(s)
 	if err != nil {
-		return "", fmt.Errorf(`%s is not quoted as 'kvorum list' does it: want "..." with \n, \x00, \" and \\ inside`, s)
+		return "", fmt.Errorf(`%s is not quoted as 'kvorum list' does it: want "..." with \n, \x00, \" and \\ inside`,
+			s)
 	}
 	return text, nil
 }

@@ -24,8 +24,8 @@ type recoverCmd struct {
 
 // Help is shown by 'kvorum recover --help'.
 func (*recoverCmd) Help() string {
-	return `Use it when a majority of a shard's replicas is lost for good. Stop all nodes first. The directories are not changed.
-The command says what may be lost. If shards are missing, it writes a partial backup and exits with 1.
+	return `Use it when a majority of a shard's replicas is lost for good. Stop all nodes first. The directories are
+not changed. The command says what may be lost. If shards are missing, it writes a partial backup and exits with 1.
 
     kvorum recover --output backup.json /var/lib/kvorum
     kvorum restore backup.json     # into a new cluster with the old secret
@@ -49,12 +49,15 @@ func (c *recoverCmd) Run(p *program) error {
 		return err
 	}
 	header, report := &backup.Header, file.report(p)
-	fmt.Fprintf(report, "%s and %s of cluster %s recovered\n", counted(header.Keys, "key"), counted(uint64(len(header.Tokens)), "access token"), header.Cluster)
-	fmt.Fprintf(report, "The last log entry is of %s. The cluster had --slot-function %s.\n", header.Time.Format(time.RFC3339), header.SlotFunction)
+	fmt.Fprintf(report, "%s and %s of cluster %s recovered\n",
+		counted(header.Keys, "key"), counted(uint64(len(header.Tokens)), "access token"), header.Cluster)
+	fmt.Fprintf(report, "The last log entry is of %s. The cluster had --slot-function %s.\n",
+		header.Time.Format(time.RFC3339), header.SlotFunction)
 	describeLoss(report, header)
 	switch {
 	case header.Loss.IsPartial():
-		return errors.New("the backup was written, but it is partial: name more directories, or use 'kvorum restore --partial'")
+		return errors.New(
+			"the backup was written, but it is partial: name more directories, or use 'kvorum restore --partial'")
 	case len(header.Loss.StaleShards) == 0:
 		fmt.Fprintln(report, "A majority of each shard was read: no acknowledged write is lost.")
 	}
@@ -74,7 +77,8 @@ func (c *recoverCmd) checkOutputIsOutside() error {
 		above, _ := os.Stat(parent) // after an error, SameFile returns false
 		for _, directory := range c.Directories {
 			if data, _ := os.Stat(directory); os.SameFile(above, data) {
-				return cli.Usagef("--output is inside the data directory %s, which must not change: name another place", directory)
+				return cli.Usagef("--output is inside the data directory %s, which must not change: name another place",
+					directory)
 			}
 		}
 	}
@@ -93,10 +97,12 @@ func (r recoveryProgress) Damaged(err error) { fmt.Fprintln(r.out, "kvorum: dama
 func describeLoss(out io.Writer, header *archive.Header) {
 	loss := &header.Loss
 	if loss.IsPartial() {
-		fmt.Fprintf(out, "Missing: the keys of %s (in %d of 256 slots), with their parts of transactions.\n", diagnosis.ShardList(loss.MissingShards), len(loss.MissingSlots))
+		fmt.Fprintf(out, "Missing: the keys of %s (in %d of 256 slots), with their parts of transactions.\n",
+			diagnosis.ShardList(loss.MissingShards), len(loss.MissingSlots))
 	}
 	if len(loss.StaleShards) > 0 {
-		fmt.Fprintf(out, "Stale: %s. The latest acknowledged writes, and parts of transactions, may be lost there.\n", diagnosis.ShardList(loss.StaleShards))
+		fmt.Fprintf(out, "Stale: %s. The latest acknowledged writes, and parts of transactions, may be lost there.\n",
+			diagnosis.ShardList(loss.StaleShards))
 	}
 	if header.TokensOmitted {
 		fmt.Fprintln(out, "Missing: the access tokens. Take the backup with a token to include them.")
@@ -107,6 +113,7 @@ func describeLoss(out io.Writer, header *archive.Header) {
 		fmt.Fprintf(out, "Uncertain key: %q. Its last change may not have been committed.\n", key)
 	}
 	for _, keys := range loss.UncertainTransactions {
-		fmt.Fprintf(out, "Uncertain transaction: %s. It may be applied in part.\n", strings.Trim(fmt.Sprintf("%q", keys), "[]"))
+		fmt.Fprintf(out, "Uncertain transaction: %s. It may be applied in part.\n",
+			strings.Trim(fmt.Sprintf("%q", keys), "[]"))
 	}
 }

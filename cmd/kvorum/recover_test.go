@@ -58,7 +58,8 @@ func TestRecoverReadsOnlyWhatItShould(t *testing.T) {
 	do(exitOK, "no acknowledged write is lost", "recover", "--output", file, data)
 	do(exitOK, "complete and undamaged: 2 keys", "backup", "verify", file)
 	text, _ := os.ReadFile(file)
-	if r, err := archive.NewReader(strings.NewReader(string(text))); err != nil || r.Header.Time.After(stopped) || stopped.Sub(r.Header.Time) > time.Hour {
+	r, err := archive.NewReader(strings.NewReader(string(text)))
+	if err != nil || r.Header.Time.After(stopped) || stopped.Sub(r.Header.Time) > time.Hour {
 		t.Errorf("the node stopped at %s, and the backup says %s", stopped, text)
 	}
 	if describeFiles(t, data) != before {
@@ -71,7 +72,8 @@ func TestRecoverReadsOnlyWhatItShould(t *testing.T) {
 	do(exitFailed, "raft.db is truncated", "recover", "--output", file, "--force", data)
 	do(exitFailed, "Missing: the keys of shard 1 (in 128 of 256 slots)", "backup", "verify", file)
 	do(exitFailed, "give --partial", "restore", file, "--endpoint", next.url)
-	do(exitOK, "1 key restored", "restore", "--partial", "--revisions-above=4000000000000000", file, "--endpoint", next.url)
+	do(exitOK, "1 key restored", "restore", "--partial", "--revisions-above=4000000000000000", file,
+		"--endpoint", next.url)
 	do(exitOK, `"ttl_ms":3`, "list", "--json", "--endpoint", next.url)
 	do(exitOK, "at revision 40000000", "put", "a", "new", "--endpoint", next.url)
 }

@@ -24,7 +24,8 @@ type runningSettings struct {
 	mu   struct {
 		sync.Mutex // guards the rest
 		running    map[string]any
-		changes    map[string]func(value any) // for each flag that can change without a restart, the function that applies a new value
+		// for each flag that can change without a restart, the function that applies a new value
+		changes map[string]func(value any)
 	}
 }
 
@@ -74,7 +75,8 @@ const slowReload = 10 * time.Second
 // precedence, and applies the changes. After an error, nothing changes.
 func (s *runningSettings) reload() {
 	slow := time.AfterFunc(slowReload, func() {
-		s.log.Logger().Warn("the configuration is still being read: is the file of --config a pipe that nobody writes to?")
+		s.log.Logger().
+			Warn("the configuration is still being read: is the file of --config a pipe that nobody writes to?")
 	})
 	defer slow.Stop()
 	fresh, err := s.read()
@@ -101,7 +103,8 @@ func (s *runningSettings) reload() {
 		s.log.Answer("the configuration was read again: nothing has changed")
 		return
 	}
-	s.log.Answer("the configuration was read again", "changed", strings.Join(changed, " "), "needs_a_restart", strings.Join(restart, " "))
+	s.log.Answer("the configuration was read again", "changed", strings.Join(changed, " "), "needs_a_restart",
+		strings.Join(restart, " "))
 }
 
 // read returns the flags as a new process would read them.

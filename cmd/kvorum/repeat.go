@@ -18,7 +18,9 @@ func howToRepeat(err error, line commandLine) string {
 	if !errors.As(err, &failure) || failure.Outcome != wire.Unknown || failure.IdempotencyKey == "" {
 		return ""
 	}
-	flags := slices.DeleteFunc(slices.Clone(line.flags), func(flag string) bool { return strings.HasPrefix(flag, "--idempotency-key=") })
+	flags := slices.DeleteFunc(slices.Clone(line.flags), func(flag string) bool {
+		return strings.HasPrefix(flag, "--idempotency-key=")
+	})
 	line.flags = append(flags, "--idempotency-key="+failure.IdempotencyKey)
 	same := ""
 	if line.takesInput() {
@@ -26,7 +28,9 @@ func howToRepeat(err error, line commandLine) string {
 	} else if slices.ContainsFunc(line.own, func(arg string) bool { return len(arg) > maxShownArgument }) {
 		same = ", with the same arguments in place of ..."
 	}
-	return fmt.Sprintf("To learn the outcome, and to have it done if it was not, repeat it within two minutes%s:\n  %s\n", same, commandText(line.inWrittenOrder()))
+	return fmt.Sprintf(
+		"To learn the outcome, and to have it done if it was not, repeat it within two minutes%s:\n  %s\n",
+		same, commandText(line.inWrittenOrder()))
 }
 
 // inWrittenOrder returns the arguments in the order in which people write them.

@@ -15,7 +15,12 @@ func TestUnknownOutcomeSaysHowToRepeat(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
 	for i, args := range [][]string{
-		{"put", "k", "it's\n5 $HOME"}, {"put", "--if-absent", "--", "-k", "caf\xe9"}, {"--idempotency-key=mine", "put", "a b", "-5"}, {"delete", "old"}, {"incr", "n", "--by=-5"}, {"update", "old2", "--as-is", "@x"},
+		{"put", "k", "it's\n5 $HOME"},
+		{"put", "--if-absent", "--", "-k", "caf\xe9"},
+		{"--idempotency-key=mine", "put", "a b", "-5"},
+		{"delete", "old"},
+		{"incr", "n", "--by=-5"},
+		{"update", "old2", "--as-is", "@x"},
 	} {
 		s.values["old"], s.revision["old"], s.values["old2"], s.revision["old2"] = "1", 1, "1", 1
 		lost := true
@@ -36,7 +41,8 @@ func TestUnknownOutcomeSaysHowToRepeat(t *testing.T) {
 		if code != exitUnknown || len(lines) != 4 || !strings.HasPrefix(lines[2], "  kvorum ") {
 			t.Fatalf("%q: %d %q", args, code, stderr)
 		}
-		out, err := shell(t, "bash", `kvorum() { "$PROGRAM" "$@"; }; `+lines[2], "PROGRAM="+ownProgram(t), actAsProgram+"=1")
+		out, err := shell(t, "bash", `kvorum() { "$PROGRAM" "$@"; }; `+lines[2], "PROGRAM="+ownProgram(t),
+			actAsProgram+"=1")
 		if err != nil || s.executed != i+1 {
 			t.Errorf("%q, repeated by %s: %v, %q, executed %d, want %d", args, lines[2], err, out, s.executed, i+1)
 		}
@@ -60,9 +66,11 @@ func TestRepeatCommandAsksForTheInput(t *testing.T) {
 		return true
 	}
 	for want, args := range map[string][]string{
-		"with the same value on standard input:": {"put", "k", "-"}, "with the same arguments in place of ...:": {"put", "k", strings.Repeat("long", 99)},
+		"with the same value on standard input:":   {"put", "k", "-"},
+		"with the same arguments in place of ...:": {"put", "k", strings.Repeat("long", 99)},
 	} {
-		if _, stderr, code := kvorum(t, "v", append(args, "--attempts=1", "--endpoint", url)...); code != exitUnknown || !strings.Contains(stderr, want) || len(stderr) > 600 {
+		_, stderr, code := kvorum(t, "v", append(args, "--attempts=1", "--endpoint", url)...)
+		if code != exitUnknown || !strings.Contains(stderr, want) || len(stderr) > 600 {
 			t.Errorf("%.40q: %d %s", args, code, stderr)
 		}
 	}
@@ -81,14 +89,17 @@ func TestUnreachableClusterIsReportedSoon(t *testing.T) {
 	t.Parallel()
 	const address = "127.0.0.1:1" // a port that the system gives to no other listener
 	_, stderr, code := kvorum(t, "", "put", "k", "v", "--endpoint", address)
-	if code != exitFailed || !strings.Contains(stderr, "connection refused") || !strings.Contains(stderr, "is a node running there?") || strings.Contains(stderr, "(after 8 attempts)") {
+	if code != exitFailed || !strings.Contains(stderr, "connection refused") ||
+		!strings.Contains(stderr, "is a node running there?") || strings.Contains(stderr, "(after 8 attempts)") {
 		t.Error(code, stderr)
 	}
 	_, stderr, _ = kvorum(t, "k\n", "import", "--lines", "-", "--retry-for=1ms", "--endpoint", address)
-	if told := "no connection to " + address; !strings.HasPrefix(stderr, told) || strings.Count(stderr, "trying again until") != 1 {
+	told := "no connection to " + address
+	if !strings.HasPrefix(stderr, told) || strings.Count(stderr, "trying again until") != 1 {
 		t.Errorf("an import tells what it waits for: %q", stderr)
 	}
-	if _, stderr, _ := kvorum(t, "", "put", "k", "v", "--attempts=5", "--endpoint", address); !strings.Contains(stderr, fmt.Sprintf("(after %d attempts)", 5)) {
+	if _, stderr, _ := kvorum(t, "", "put", "k", "v", "--attempts=5", "--endpoint",
+		address); !strings.Contains(stderr, fmt.Sprintf("(after %d attempts)", 5)) {
 		t.Error(stderr)
 	}
 }

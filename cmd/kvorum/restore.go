@@ -23,9 +23,9 @@ type restoreCmd struct {
 
 // Help is shown by 'kvorum restore --help'.
 func (*restoreCmd) Help() string {
-	return `The cluster must be empty, and nobody else may write to it until the command has ended. It may have any number of
-shards. Keys get the revisions that they had, and access tokens are valid again.
-If the command is interrupted or gives up, run it again to resume.`
+	return `The cluster must be empty, and nobody else may write to it until the command has ended. It may have any
+number of shards. Keys get the revisions that they had, and access tokens are valid again. If the command is
+interrupted or gives up, run it again to resume.`
 }
 
 // Run restores a backup. It reads the file twice, so that it writes nothing before the whole backup
@@ -60,7 +60,8 @@ func (c *restoreCmd) Run(p *program) error {
 	if err := job.Run(p.ctx, file, size); err != nil {
 		return err
 	}
-	return p.confirm("%s restored in %s\n", counted(checked.Count(), "key"), time.Since(started).Round(10*time.Millisecond))
+	return p.confirm("%s restored in %s\n",
+		counted(checked.Count(), "key"), time.Since(started).Round(10*time.Millisecond))
 }
 
 func (c *restoreCmd) options(p *program) restore.Options {
@@ -69,9 +70,11 @@ func (c *restoreCmd) options(p *program) restore.Options {
 		RetryFor:       c.RetryFor,
 		Partial:        c.Partial,
 		RevisionsAbove: c.RevisionsAbove,
-		NewMeter:       func(doing, done string, size int64) bulk.Meter { return newMeter(p.stderr, doing, done, size) },
-		Printable:      func(key string) string { return printable(key, isTerminal(p.stderr)) },
-		TokenRestored:  func(name string) { fmt.Fprintf(p.stderr, "the access token %q is valid again\n", name) },
+		NewMeter: func(doing, done string, size int64) bulk.Meter {
+			return newMeter(p.stderr, doing, done, size)
+		},
+		Printable:     func(key string) string { return printable(key, isTerminal(p.stderr)) },
+		TokenRestored: func(name string) { fmt.Fprintf(p.stderr, "the access token %q is valid again\n", name) },
 	}
 }
 
@@ -88,7 +91,8 @@ func openTwice(p *program, path string) (file io.ReadSeekCloser, size int64, err
 	defer in.Close()
 	spool, err := os.CreateTemp("", "kvorum-restore-*")
 	if err != nil {
-		return nil, 0, fmt.Errorf("a backup from a pipe needs a temporary file: %w; set TMPDIR to a directory with space for it, such as /data in a container", err)
+		return nil, 0, fmt.Errorf("a backup from a pipe needs a temporary file: %w; set TMPDIR to a directory with "+
+			"space for it, such as /data in a container", err)
 	}
 	copied := temporaryFile{spool}
 	if size, err = io.Copy(spool, in); err == nil {

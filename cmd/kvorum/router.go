@@ -49,15 +49,27 @@ func (c *routerCmd) Run(p *program) error {
 	logger := p.server.logger()
 	node.TuneCollector(p.ctx)
 	opened, err := node.OpenRouter(p.ctx, node.RouterConfig{
-		Cluster: c.Cluster, Name: c.Name, Seeds: c.Seeds, Zone: c.Zone, Listen: c.Listen, AllowedHosts: c.AllowedHosts,
-		HAProxySocket: c.HAProxySocket,
-		MaxValueBytes: int64(c.MaxValueBytes), RequestTimeout: c.RequestTimeout, MaxRequests: c.MaxRequests, MaxRequestBytes: int64(c.MaxRequestBytes), Timing: c.Timing,
-		Logger: logger, Metrics: p.server.metrics(), Security: security,
+		Cluster:         c.Cluster,
+		Name:            c.Name,
+		Seeds:           c.Seeds,
+		Zone:            c.Zone,
+		Listen:          c.Listen,
+		AllowedHosts:    c.AllowedHosts,
+		HAProxySocket:   c.HAProxySocket,
+		MaxValueBytes:   int64(c.MaxValueBytes),
+		RequestTimeout:  c.RequestTimeout,
+		MaxRequests:     c.MaxRequests,
+		MaxRequestBytes: int64(c.MaxRequestBytes),
+		Timing:          c.Timing,
+		Logger:          logger,
+		Metrics:         p.server.metrics(),
+		Security:        security,
 	})
 	if err != nil {
 		return err
 	}
-	logger.Info("routing", "cluster", c.Cluster, "api", opened.APIAddress(), "haproxy", c.HAProxySocket, "version", version())
+	logger.Info("routing",
+		"cluster", c.Cluster, "api", opened.APIAddress(), "haproxy", c.HAProxySocket, "version", version())
 	canChange(p.server.settings, "max-requests", opened.SetMaxRequests)
 	failure := opened.Wait(p.ctx)
 	return errors.Join(failure, p.server.close(opened.Close))

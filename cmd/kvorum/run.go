@@ -169,7 +169,8 @@ func parse(c *commands, args []string, stdout, stderr io.Writer) (*kong.Context,
 		return nil, line, err
 	}
 	if len(args) == 0 {
-		return nil, line, errors.New("which command? '" + commandText([]string{"dev"}) + "' runs a cluster to try things out")
+		return nil, line, errors.New("which command? '" + commandText([]string{"dev"}) +
+			"' runs a cluster to try things out")
 	}
 	command, err := cli.Parse(parser, line.args())
 	if err != nil && strings.Contains(err.Error(), `expected "<value>"`) {
@@ -184,7 +185,12 @@ func newParser(c *commands, stdout, stderr io.Writer) (*kong.Kong, error) {
 	parser, err := cli.NewParser(c, "kvorum", description, stdout, stderr, append(decoders(),
 		kong.PostBuild(nameVariables),
 		kong.ValueFormatter(func(v *kong.Value) string { return v.Help }), // see hideVariables
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, NoAppDescFormat: true, WrapUpperBound: 120}),
+		kong.ConfigureHelp(kong.HelpOptions{
+			Compact:             true,
+			NoExpandSubcommands: true,
+			NoAppDescFormat:     true,
+			WrapUpperBound:      120,
+		}),
 		kong.ExplicitGroups([]kong.Group{
 			{Key: "server", Title: "Servers:"},
 			{Key: "data", Title: "Data:"},
@@ -216,7 +222,8 @@ func exitCode(err error) int {
 		return exitUsage
 	case errors.Is(err, client.ErrUnknownOutcome):
 		return exitUnknown
-	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrPreconditionFailed), errors.Is(err, client.ErrOutOfRange), errors.Is(err, lock.ErrHeld):
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrPreconditionFailed),
+		errors.Is(err, client.ErrOutOfRange), errors.Is(err, lock.ErrHeld):
 		return exitNotMatched
 	}
 	return exitFailed

@@ -27,7 +27,13 @@ func TestDataCommandsInASession(t *testing.T) {
 		code   int
 	}{
 		{"get|user:a", "", "", `get "user:a": 404 not-found: there is no such key`, exitNotMatched},
-		{"update|user:a|Ada", "", "", `update "user:a": 412 precondition-failed: the key is absent: 'kvorum put' creates it`, exitNotMatched},
+		{
+			"update|user:a|Ada",
+			"",
+			"",
+			`update "user:a": 412 precondition-failed: the key is absent: 'kvorum put' creates it`,
+			exitNotMatched,
+		},
 		{"put|user:a|Ada", "", "created user:a at revision 1 (shard 1, node s1n0)\n", "", exitOK},
 		{"get|user:a", "", "Ada", "", exitOK},
 		{"put|user:a|--if-absent|Eve", "", "", "412", exitNotMatched},
@@ -40,11 +46,25 @@ func TestDataCommandsInASession(t *testing.T) {
 		{"list", "", "\"a b/\\n\"\t\"line\\n\"\nuser:a\tfrom a file\n", "", exitOK},
 		{"list|--keys-only|--limit=1", "", "\"a b/\\n\"\n", "", exitOK},
 		{"list|--json|--limit=1", "", `{"key":"a b/\n","value":"line\n","revision":1}` + "\n", "", exitOK},
-		{"put|user:a", "next line of a loop\n", "", "the value is missing: give one, or - to read it from standard input", exitUsage},
+		{
+			"put|user:a",
+			"next line of a loop\n",
+			"",
+			"the value is missing: give one, or - to read it from standard input",
+			exitUsage,
+		},
 		{"put|user:b|Bob|--ttl=90s", "", "created user:b at revision 1 (shard 1, node s1n0)\n", "", exitOK},
 		{"get|user:b|--json", "", `{"key":"user:b","value":"Bob","revision":1,"ttl_ms":90000}` + "\n", "", exitOK},
 		{"get|user:b|--receipt", "", "Bob", "expires in 1m30s", exitOK},
-		{"list|--json|--limit=3", "", `{"key":"a b/\n","value":"line\n","revision":1}` + "\n" + `{"key":"user:a","value":"from a file","revision":3}` + "\n" + `{"key":"user:b","value":"Bob","revision":1,"ttl_ms":90000}` + "\n", "", exitOK},
+		{
+			"list|--json|--limit=3",
+			"",
+			`{"key":"a b/\n","value":"line\n","revision":1}` + "\n" +
+				`{"key":"user:a","value":"from a file","revision":3}` + "\n" +
+				`{"key":"user:b","value":"Bob","revision":1,"ttl_ms":90000}` + "\n",
+			"",
+			exitOK,
+		},
 		{"put|user:b|Bob|--ttl=0s", "", "", "the time to live is 0s", exitFailed},
 		{"incr|visits/increment", "", "1\n", "", exitOK},
 		{"incr|visits/increment|--by|-7", "", "-6\n", "", exitOK},
@@ -60,8 +80,10 @@ func TestDataCommandsInASession(t *testing.T) {
 		args := append([]string{"--endpoint", url}, strings.Split(step.args, "|")...)
 		args = append(args[2:], args[:2]...) // puts the flags after the command
 		stdout, stderr, code := kvorum(t, step.stdin, args...)
-		if stdout != step.stdout || !strings.Contains(stderr, step.stderr) || code != step.code || (step.stderr == "" && stderr != "") {
-			t.Errorf("%q: code %d, want %d\nstdout %q\n  want %q\nstderr %q\n  want %q", step.args, code, step.code, stdout, step.stdout, stderr, step.stderr)
+		if stdout != step.stdout || !strings.Contains(stderr, step.stderr) || code != step.code ||
+			(step.stderr == "" && stderr != "") {
+			t.Errorf("%q: code %d, want %d\nstdout %q\n  want %q\nstderr %q\n  want %q",
+				step.args, code, step.code, stdout, step.stdout, stderr, step.stderr)
 		}
 	}
 }
@@ -190,7 +212,8 @@ func TestExitCodes(t *testing.T) {
 	}
 	answer(wire.CodeNoLeader)
 	_, stderr, code = kvorum(t, "", "put", "k", "v", "--attempts=1", "--endpoint", url)
-	if code != exitFailed || !strings.Contains(stderr, "not applied") || !strings.Contains(stderr, "cluster status --endpoint="+url) {
+	if code != exitFailed || !strings.Contains(stderr, "not applied") ||
+		!strings.Contains(stderr, "cluster status --endpoint="+url) {
 		t.Errorf("no leader: %d %q", code, stderr)
 	}
 }
@@ -202,12 +225,14 @@ func TestCommandLineWinsOverEnvironmentAndFile(t *testing.T) {
 	_, fromEnvironment := newFakeStore(t)
 	_, fromFile := newFakeStore(t)
 	for i, url := range []string{fromFlag, fromEnvironment, fromFile} {
-		if _, stderr, code := kvorum(t, "", "put", "who", []string{"flag", "environment", "file"}[i], "--endpoint", url); code != exitOK {
+		_, stderr, code := kvorum(t, "", "put", "who", []string{"flag", "environment", "file"}[i], "--endpoint", url)
+		if code != exitOK {
 			t.Fatal(stderr)
 		}
 	}
 	config := filepath.Join(t.TempDir(), "kvorum.yaml")
-	if err := os.WriteFile(config, []byte("endpoint: "+fromFile+"\ntimeout: 3s\nmax_requests: 77\n"), 0o600); err != nil {
+	err := os.WriteFile(config, []byte("endpoint: "+fromFile+"\ntimeout: 3s\nmax_requests: 77\n"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	check := func(want string, args ...string) {
@@ -223,7 +248,18 @@ func TestCommandLineWinsOverEnvironmentAndFile(t *testing.T) {
 	check("environment")
 	check("flag", "--endpoint", fromFlag)
 
-	for text, want := range map[string]string{"endpont: x": `"endpont" is not a flag`, "timeout: [": "yaml", "timeout: soon": `"soon" is no duration`, "timeout: 5": "5 has no unit: write 5s", "timeout: -5s": "negative", "if-absent: true": "give --if-absent on the command line", "config: x": "config", "version: true": "version", "timeout: 1s\ntimeout: 2s": "timeout", "help: true": "help"} {
+	for text, want := range map[string]string{
+		"endpont: x":               `"endpont" is not a flag`,
+		"timeout: [":               "yaml",
+		"timeout: soon":            `"soon" is no duration`,
+		"timeout: 5":               "5 has no unit: write 5s",
+		"timeout: -5s":             "negative",
+		"if-absent: true":          "give --if-absent on the command line",
+		"config: x":                "config",
+		"version: true":            "version",
+		"timeout: 1s\ntimeout: 2s": "timeout",
+		"help: true":               "help",
+	} {
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -249,24 +285,35 @@ func TestHealthExitCode(t *testing.T) {
 		t.Error(stderr, code)
 	}
 	for _, whether := range []string{address, address + "/", url, url + "/"} { // ready, that is
-		if _, stderr, code := kvorum(t, "", "health", whether); code != exitFailed || !strings.Contains(stderr, address+"/v1/health/ready answers 503") {
+		_, stderr, code := kvorum(t, "", "health", whether)
+		if code != exitFailed || !strings.Contains(stderr, address+"/v1/health/ready answers 503") {
 			t.Error(whether, stderr, code)
 		}
 	}
-	if _, stderr, code := kvorum(t, "", "health", url+"/v1/health/ready"); code != exitFailed || !strings.Contains(stderr, "503") {
+	_, stderr, code := kvorum(t, "", "health", url+"/v1/health/ready")
+	if code != exitFailed || !strings.Contains(stderr, "503") {
 		t.Error(stderr, code)
 	}
 	if _, _, code := kvorum(t, "", "health", "http://127.0.0.1:1/"); code != exitFailed {
 		t.Error(code)
 	}
 	t.Setenv("KVORUM_ENDPOINT", address)
-	if _, stderr, code := kvorum(t, "", "health"); code != exitFailed || !strings.Contains(stderr, address+"/v1/health/ready answers 503") {
+	if _, stderr, code := kvorum(t, "", "health"); code != exitFailed ||
+		!strings.Contains(stderr, address+"/v1/health/ready answers 503") {
 		t.Error("the variable is not followed:", stderr, code)
 	}
 }
 
 func TestByteSizesHaveUnits(t *testing.T) {
-	for text, want := range map[string]uint64{"0": 0, "4096": 4096, "512MiB": 512 << 20, "2GB": 2e9, "1 KiB": 1024, "7B": 7, "3kB": 3000} {
+	for text, want := range map[string]uint64{
+		"0":      0,
+		"4096":   4096,
+		"512MiB": 512 << 20,
+		"2GB":    2e9,
+		"1 KiB":  1024,
+		"7B":     7,
+		"3kB":    3000,
+	} {
 		var b byteSize
 		if err := b.UnmarshalText([]byte(text)); err != nil || uint64(b) != want {
 			t.Errorf("%q: %d, %v", text, b, err)
@@ -278,7 +325,13 @@ func TestByteSizesHaveUnits(t *testing.T) {
 			t.Errorf("%q was taken as %d", text, b)
 		}
 	}
-	for size, want := range map[byteSize]string{0: "0B", 1023: "1023B", 1536: "1.5KiB", 200 << 20: "200MiB", 3 << 40: "3.0TiB"} {
+	for size, want := range map[byteSize]string{
+		0:         "0B",
+		1023:      "1023B",
+		1536:      "1.5KiB",
+		200 << 20: "200MiB",
+		3 << 40:   "3.0TiB",
+	} {
 		if got := size.String(); got != want {
 			t.Errorf("%d: %q, want %q", uint64(size), got, want)
 		}
@@ -287,7 +340,11 @@ func TestByteSizesHaveUnits(t *testing.T) {
 
 func TestCountedUsesThePlural(t *testing.T) {
 	for want, got := range map[string]string{
-		"1 shard": counted(1, "shard"), "3 shards": counted(3, "shard"), "0 lines": counted(uint64(0), "line"), "1 line was": counted(1, "line was", "lines were"), "2 lines were": counted(2, "line was", "lines were"),
+		"1 shard":      counted(1, "shard"),
+		"3 shards":     counted(3, "shard"),
+		"0 lines":      counted(uint64(0), "line"),
+		"1 line was":   counted(1, "line was", "lines were"),
+		"2 lines were": counted(2, "line was", "lines were"),
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -310,10 +367,13 @@ func TestRepliesArePrintedAsSentences(t *testing.T) {
 		}
 		return true
 	}
-	if _, stderr, code := kvorum(t, "", "health", url); code != exitFailed || stderr != "kvorum: "+url+"/v1/health/ready answers 503 Service Unavailable: not ready: draining\n" {
+	_, stderr, code := kvorum(t, "", "health", url)
+	if code != exitFailed ||
+		stderr != "kvorum: "+url+"/v1/health/ready answers 503 Service Unavailable: not ready: draining\n" {
 		t.Error(stderr, code)
 	}
-	if stdout, stderr, code := kvorum(t, "", "cluster", "transfer-leader", "--shard=1", "--to=s1n0", "--endpoint", url); code != exitOK || stdout != "shard 1: s1n0 leads already\n" {
+	if stdout, stderr, code := kvorum(t, "", "cluster", "transfer-leader", "--shard=1", "--to=s1n0", "--endpoint",
+		url); code != exitOK || stdout != "shard 1: s1n0 leads already\n" {
 		t.Error(stdout, stderr, code)
 	}
 }

@@ -27,7 +27,8 @@ problem:not-allowed`
 
 func TestRunbookForLostMajorityWorks(t *testing.T) {
 	t.Parallel()
-	page := fmt.Sprintf("```console\n%s\n```\n%s```console\n%s\n```", beforeRunbook, readPage(t, "../../docs/majority-lost.md"), afterRunbook)
+	page := fmt.Sprintf("```console\n%s\n```\n%s```console\n%s\n```",
+		beforeRunbook, readPage(t, "../../docs/majority-lost.md"), afterRunbook)
 	runExamples(t, t.TempDir(), slices.Concat(examplesOf(withOwnAddress(page))...))
 }
 
@@ -35,5 +36,6 @@ var usedAddresses atomic.Int32
 
 // withOwnAddress gives a page a loopback address of its own, so that its ports are free.
 func withOwnAddress(page string) string {
-	return strings.ReplaceAll(page, "127.0.0.1", fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff, usedAddresses.Add(1)))
+	return strings.ReplaceAll(page, "127.0.0.1",
+		fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff, usedAddresses.Add(1)))
 }

@@ -32,14 +32,23 @@ type security struct {
 
 func (s *security) config() (node.Security, error) {
 	config := node.Security{
-		LogPeerKeys: s.LogPeerKeys, Insecure: s.Insecure, PlainHTTP: s.PlainHTTP, Certificate: s.TLSCert, Key: s.TLSKey,
-		PeerCertificate: s.PeerCert, PeerKey: s.PeerKey, PeerAuthority: s.PeerCA, StrictRevocation: s.StrictRevocation,
-		PublicHealth: s.Public == "health" || s.Public == "all", PublicMetrics: s.Public == "metrics" || s.Public == "all",
+		LogPeerKeys:      s.LogPeerKeys,
+		Insecure:         s.Insecure,
+		PlainHTTP:        s.PlainHTTP,
+		Certificate:      s.TLSCert,
+		Key:              s.TLSKey,
+		PeerCertificate:  s.PeerCert,
+		PeerKey:          s.PeerKey,
+		PeerAuthority:    s.PeerCA,
+		StrictRevocation: s.StrictRevocation,
+		PublicHealth:     s.Public == "health" || s.Public == "all",
+		PublicMetrics:    s.Public == "metrics" || s.Public == "all",
 	}
 	if (s.TLSCert == "") != (s.TLSKey == "") {
 		return config, cli.Usagef("--tls-cert and --tls-key belong together: give both")
 	}
-	if given := []string{s.PeerCert, s.PeerKey, s.PeerCA}; slices.Contains(given, "") && !slices.Equal(given, make([]string, 3)) {
+	given := []string{s.PeerCert, s.PeerKey, s.PeerCA}
+	if slices.Contains(given, "") && !slices.Equal(given, make([]string, 3)) {
 		return config, cli.Usagef("--peer-cert, --peer-key and --peer-ca belong together: give all three")
 	}
 	right := s.Anonymous
@@ -56,7 +65,8 @@ func (s *security) config() (node.Security, error) {
 	}
 	if s.SecretFile == "" {
 		if s.Anonymous != "auto" && s.Anonymous != "admin" {
-			return config, cli.Usagef("--anonymous %s needs --secret-file: without a secret there are no tokens", s.Anonymous)
+			return config, cli.Usagef("--anonymous %s needs --secret-file: without a secret there are no tokens",
+				s.Anonymous)
 		}
 		return config, nil
 	}
@@ -127,11 +137,13 @@ func (c *newSecretCmd) Run(p *program) error {
 		if c.IfMissing {
 			return nil
 		}
-		return fmt.Errorf("%w: it may be the secret of a cluster; to replace that one, add the line of a new file to it (docs/security.md)", err)
+		return fmt.Errorf("%w: it may be the secret of a cluster; to replace that one, add the line of a new file to "+
+			"it (docs/security.md)", err)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s has a new secret. Copy the file to all nodes of the cluster, and start them with --secret-file. Whoever has it may do everything.\n", c.File)
+	_, err = fmt.Fprintf(p.stdout, "%s has a new secret. Copy the file to all nodes of the cluster, "+
+		"and start them with --secret-file. Whoever has it may do everything.\n", c.File)
 	return err
 }

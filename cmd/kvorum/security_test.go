@@ -22,15 +22,20 @@ func TestSecurityFlagsReachTheConfiguration(t *testing.T) {
 	secret := access.NewSecret()
 	common := []string{"--data=/d", "--secret-file", writeTemporary(t, []byte(secret.String()))}
 	for flags, want := range map[string]node.Security{
-		"":                                       {PublicHealth: true},
-		"--public none":                          {},
-		"--public metrics":                       {PublicMetrics: true},
-		"--public all":                           {PublicHealth: true, PublicMetrics: true},
-		"--anonymous read":                       {PublicHealth: true, Anonymous: wire.Permissions{Read: []string{""}}},
-		"--anonymous write":                      {PublicHealth: true, Anonymous: wire.Permissions{Write: []string{""}}},
-		"--insecure":                             {PublicHealth: true, Insecure: true, Anonymous: wire.Permissions{Admin: true}},
-		"--tls-cert c --tls-key k":               {PublicHealth: true, Certificate: "c", Key: "k"},
-		"--peer-cert c --peer-key k --peer-ca a": {PublicHealth: true, PeerCertificate: "c", PeerKey: "k", PeerAuthority: "a"},
+		"":                         {PublicHealth: true},
+		"--public none":            {},
+		"--public metrics":         {PublicMetrics: true},
+		"--public all":             {PublicHealth: true, PublicMetrics: true},
+		"--anonymous read":         {PublicHealth: true, Anonymous: wire.Permissions{Read: []string{""}}},
+		"--anonymous write":        {PublicHealth: true, Anonymous: wire.Permissions{Write: []string{""}}},
+		"--insecure":               {PublicHealth: true, Insecure: true, Anonymous: wire.Permissions{Admin: true}},
+		"--tls-cert c --tls-key k": {PublicHealth: true, Certificate: "c", Key: "k"},
+		"--peer-cert c --peer-key k --peer-ca a": {
+			PublicHealth:    true,
+			PeerCertificate: "c",
+			PeerKey:         "k",
+			PeerAuthority:   "a",
+		},
 	} {
 		want.Secrets = []access.Secret{secret}
 		config, err := parseServe(t, slices.Concat(common, strings.Fields(flags))...).config()
@@ -44,7 +49,8 @@ func TestSecurityFlagsReachTheConfiguration(t *testing.T) {
 func TestSecretCAPrintsTheAuthorityOfEachSecret(t *testing.T) {
 	t.Parallel()
 	old, next := access.NewSecret(), access.NewSecret()
-	stdout, stderr, code := kvorum(t, "", "secret", "ca", writeTemporary(t, fmt.Appendln(nil, old.String()+"\n"+next.String())))
+	stdout, stderr, code := kvorum(t, "", "secret", "ca",
+		writeTemporary(t, fmt.Appendln(nil, old.String()+"\n"+next.String())))
 	roots := x509.NewCertPool()
 	if code != exitOK || !roots.AppendCertsFromPEM([]byte(stdout)) || strings.Contains(stdout, "PRIVATE") {
 		t.Fatalf("code %d, stdout %q, stderr %q", code, stdout, stderr)
@@ -74,14 +80,16 @@ func TestTokenListSaysWhatTokensAllow(t *testing.T) {
 			t.Errorf("got %s %s", req.Method, req.URL)
 		}
 		w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
-		fmt.Fprintf(w, `{"tokens":[{"name":"app","id":"a1","read":[""],"write":["app:"],"created":%d},{"name":"me","id":"b2","admin":true,"created":%[1]d}]}`, created)
+		fmt.Fprintf(w, `{"tokens":[{"name":"app","id":"a1","read":[""],"write":["app:"],"created":%d},`+
+			`{"name":"me","id":"b2","admin":true,"created":%[1]d}]}`, created)
 	}))
 	defer server.Close()
 	const want = `NAME  ID  CREATED     MAY
 app   a1  2026-03-04  read all keys, write app:*
 me    b2  2026-03-04  do everything
 `
-	if stdout, stderr, code := kvorum(t, "", "token", "list", "--endpoint", server.URL); code != exitOK || stdout != want {
+	stdout, stderr, code := kvorum(t, "", "token", "list", "--endpoint", server.URL)
+	if code != exitOK || stdout != want {
 		t.Errorf("code %d, stdout %q, stderr %q", code, stdout, stderr)
 	}
 }

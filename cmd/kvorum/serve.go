@@ -88,9 +88,14 @@ func (l limits) validate() error {
 
 func (l limits) config() node.Config {
 	return node.Config{
-		MaxValueBytes: int64(l.MaxValueBytes), MemoryQuota: uint64(l.MemoryQuota), IdempotencyBytes: uint64(l.IdempotencyBytes),
-		RequestTimeout: l.RequestTimeout, MaxRequests: l.MaxRequests, MaxRequestBytes: int64(l.MaxRequestBytes), DrainTime: l.DrainTime,
-		AllowedHosts: l.AllowedHosts,
+		MaxValueBytes:    int64(l.MaxValueBytes),
+		MemoryQuota:      uint64(l.MemoryQuota),
+		IdempotencyBytes: uint64(l.IdempotencyBytes),
+		RequestTimeout:   l.RequestTimeout,
+		MaxRequests:      l.MaxRequests,
+		MaxRequestBytes:  int64(l.MaxRequestBytes),
+		DrainTime:        l.DrainTime,
+		AllowedHosts:     l.AllowedHosts,
 	}
 }
 
@@ -109,14 +114,19 @@ func (c *serveCmd) config() (node.Config, error) {
 		return node.Config{}, cli.UsageError{Err: err}
 	}
 	if c.SplitBytes > math.MaxInt64 || c.SplitLoad < 1 || c.SplitAfter < time.Second {
-		return node.Config{}, cli.Usagef("--split-load must be at least 1, --split-after at least 1s, and --split-bytes below 8EiB; for no automatic splits, run 'kvorum cluster settings --auto-split off'")
+		return node.Config{}, cli.Usagef("--split-load must be at least 1, --split-after at least 1s, " +
+			"and --split-bytes below 8EiB; for no automatic splits, run 'kvorum cluster settings --auto-split off'")
 	}
 	config := c.limits.config()
-	config.Timing, config.Splits = c.Timing, node.SplitLimits{Bytes: int64(c.SplitBytes), Load: c.SplitLoad, After: c.SplitAfter}
+	config.Timing = c.Timing
+	config.Splits = node.SplitLimits{Bytes: int64(c.SplitBytes), Load: c.SplitLoad, After: c.SplitAfter}
 	config.Cluster, config.Node, config.ShardCount, config.SlotFunction = c.Cluster, c.Name, c.Shards, slotFunction
 	config.Join, config.Replicas, config.ReplaceAfter = c.Join, c.Replicas, c.ReplaceAfter
 	config.Zone, config.NonVoting = c.Zone, c.NonVoting
-	config.Listen, config.PeerListen, config.AdvertiseAPI, config.AdvertisePeer = c.Listen, c.PeerListen, c.AdvertiseAPI, c.AdvertisePeer
+	config.Listen = c.Listen
+	config.PeerListen = c.PeerListen
+	config.AdvertiseAPI = c.AdvertiseAPI
+	config.AdvertisePeer = c.AdvertisePeer
 	config.DataDir, config.Tuning, config.Version = c.Data, c.Tuning, version()
 	if config.Security, err = c.security.config(); err != nil {
 		return node.Config{}, err
@@ -147,7 +157,8 @@ func (c *serveCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	config.Logger.Info("serving", "node", config.Node, "cluster", c.Cluster, "api", opened.APIAddress(), "peers", opened.PeerAddress(), "data", c.Data, "version", version())
+	config.Logger.Info("serving", "node", config.Node, "cluster", c.Cluster, "api", opened.APIAddress(),
+		"peers", opened.PeerAddress(), "data", c.Data, "version", version())
 	canChange(p.server.settings, "drain-time", opened.SetDrainTime)
 	canChange(p.server.settings, "max-requests", opened.SetMaxRequests)
 	failure := opened.Wait(p.ctx)

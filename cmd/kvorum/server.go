@@ -45,7 +45,8 @@ func (s *server) logger() *slog.Logger { return s.log.Logger() }
 // router.
 func (s *server) metrics() []prometheus.Collector {
 	return []prometheus.Collector{prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "kvorum_log_dropped_lines_total", Help: "Log lines that were dropped because the log's output was stuck or failed.",
+		Name: "kvorum_log_dropped_lines_total",
+		Help: "Log lines that were dropped because the log's output was stuck or failed.",
 	}, func() float64 { return float64(s.log.Writer().Dropped()) })}
 }
 
@@ -123,5 +124,8 @@ func (s *server) standardLog() (restore func()) {
 	before, flags := log.Writer(), log.Flags()
 	log.SetFlags(0)
 	log.SetOutput(slog.NewLogLogger(s.logger().Handler(), slog.LevelDebug).Writer())
-	return func() { log.SetOutput(before); log.SetFlags(flags) }
+	return func() {
+		log.SetOutput(before)
+		log.SetFlags(flags)
+	}
 }

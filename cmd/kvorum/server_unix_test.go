@@ -46,8 +46,10 @@ func process(t *testing.T, args ...string) *exec.Cmd {
 // devProcess prepares kvorum dev with a single node.
 func devProcess(t *testing.T, flags ...string) *exec.Cmd {
 	t.Helper()
-	return process(t, append([]string{"dev", "--shards=1", "--nodes=1", "--listen=127.0.0.1:0", "--data=" + t.TempDir(), "--drain-time=1ms",
-		"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms"}, flags...)...)
+	return process(t, append([]string{
+		"dev", "--shards=1", "--nodes=1", "--listen=127.0.0.1:0", "--data=" + t.TempDir(), "--drain-time=1ms",
+		"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms",
+	}, flags...)...)
 }
 
 // serverProcess is a server whose log goes to a pipe.
@@ -68,7 +70,10 @@ func startRouter(t *testing.T, flags ...string) *serverProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"router", "--cluster=c", "--seeds=127.0.0.1:1", "--listen=127.0.0.1:0", "--leader-wait=1ms", "--request-timeout=100ms"}, flags...)
+	args := append([]string{
+		"router", "--cluster=c", "--seeds=127.0.0.1:1", "--listen=127.0.0.1:0", "--leader-wait=1ms",
+		"--request-timeout=100ms",
+	}, flags...)
 	s := &serverProcess{Cmd: process(t, args...), t: t, log: log, lines: bufio.NewReader(log), pipe: pipe}
 	s.Stdout, s.Stderr = pipe, pipe
 	if err := s.Start(); err != nil {
@@ -172,7 +177,10 @@ func TestInterruptEndsACommandThatHangsInItsOutput(t *testing.T) {
 		interrupt()
 		hangs := make(chan struct{})
 		defer close(hangs)
-		if code := runClient(ctx, func() int { <-hangs; return exitOK }); code != exitUnknown {
+		if code := runClient(ctx, func() int {
+			<-hangs
+			return exitOK
+		}); code != exitUnknown {
 			t.Errorf("exit code %d, want %d", code, exitUnknown)
 		}
 	})
@@ -234,7 +242,8 @@ func TestSIGHUPReadsTheConfigurationAgain(t *testing.T) {
 	}
 	s := startRouter(t, "--config", config, "--leader-wait=2ms")
 	hangUp(s, "log-level: info\nmax-requests: 10\n", "nothing has changed")
-	hangUp(s, "log-level: error\nmax-requests: 20\nread-attempt: 2s\nshutdown-grace: 8s\nleader-wait: 5s\n", `changed="log-level=error max-requests=20 shutdown-grace=8s" needs_a_restart=read-attempt`)
+	hangUp(s, "log-level: error\nmax-requests: 20\nread-attempt: 2s\nshutdown-grace: 8s\nleader-wait: 5s\n",
+		`changed="log-level=error max-requests=20 shutdown-grace=8s" needs_a_restart=read-attempt`)
 	hangUp(s, "log-level: loud\n", "all stays as it was")
 	hangUp(s, "read-attempt: 0s\n", "read-attempt")
 	s.serves() // not logged, because the level is error now
@@ -249,9 +258,15 @@ func TestSIGHUPReadsTheConfigurationAgain(t *testing.T) {
 func TestStopEndsSoonAfterTheGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, command := range map[string]func(s *server, released chan struct{}) error{
-			"does not hear of the signal": func(_ *server, released chan struct{}) error { <-released; return nil },
+			"does not hear of the signal": func(_ *server, released chan struct{}) error {
+				<-released
+				return nil
+			},
 			"can't be closed": func(s *server, released chan struct{}) error {
-				return s.close(func(context.Context) error { <-released; return nil })
+				return s.close(func(context.Context) error {
+					<-released
+					return nil
+				})
 			},
 		} {
 			ctx, cancel := context.WithCancel(t.Context())

@@ -23,7 +23,7 @@ func isSetting(flag *kong.Flag, command *kong.Node) bool {
 	case command.Type == kong.ApplicationNode:
 		return true
 	}
-	return isServer(command) || flag.Group != nil && flag.Group.Key == "connection"
+	return isServer(command) || (flag.Group != nil && flag.Group.Key == "connection")
 }
 
 // nameVariables gives each setting its environment variable: KVORUM_ and its name. Other flags get
@@ -163,7 +163,8 @@ func endpointOfServer(lookUp func(name string) setting) setting {
 	}
 	scheme, ip := "http://", net.ParseIP(host)
 	isLocal := host == "localhost" || ip.IsLoopback()
-	if lookUp("tls-cert").text != "" || lookUp("secret-file").text != "" && !isLocal && !isOn("plain-http") && !isOn("insecure") {
+	if lookUp("tls-cert").text != "" ||
+		(lookUp("secret-file").text != "" && !isLocal && !isOn("plain-http") && !isOn("insecure")) {
 		scheme = "https://"
 	}
 	if host == "" || ip.IsUnspecified() {

@@ -45,13 +45,17 @@ func allFlags(t *testing.T) (all []commandFlag) {
 // TestOnlySettingsAreReadFromTheEnvironment checks that flags for a single command are never read
 // from the environment, and that a variable has the same meaning for all commands that read it.
 func TestOnlySettingsAreReadFromTheEnvironment(t *testing.T) {
-	connection := []string{"endpoint", "timeout", "attempts", "direct", "token-file", "secret-file", "ca-cert", "client-cert", "client-key", "header"}
+	connection := []string{
+		"endpoint", "timeout", "attempts", "direct", "token-file", "secret-file", "ca-cert", "client-cert",
+		"client-key", "header",
+	}
 	readers := map[string][]commandFlag{}
 	for _, f := range allFlags(t) {
 		want := ""
 		switch {
 		case f.flag.Name == "help" || f.flag.Name == "version":
-		case f.flag.Name == "config", f.server(), (f.command.Name != "health" || f.flag.Name == "endpoint") && slices.Contains(connection, f.flag.Name):
+		case f.flag.Name == "config", f.server(),
+			(f.command.Name != "health" || f.flag.Name == "endpoint") && slices.Contains(connection, f.flag.Name):
 			want = "KVORUM_" + strings.ToUpper(strings.ReplaceAll(f.flag.Name, "-", "_"))
 		}
 		if got := strings.Join(f.flag.Envs, ","); got != want || len(f.flag.Tag.Envs) > 0 {
@@ -64,7 +68,8 @@ func TestOnlySettingsAreReadFromTheEnvironment(t *testing.T) {
 	}
 	for variable, flags := range readers {
 		for _, f := range flags {
-			if f.server() != flags[0].server() && f.flag.Name != "secret-file" || f.flag.Target.Type() != flags[0].flag.Target.Type() {
+			if (f.server() != flags[0].server() && f.flag.Name != "secret-file") ||
+				f.flag.Target.Type() != flags[0].flag.Target.Type() {
 				t.Errorf("%s means different things to %s and %s", variable, f, flags[0])
 			}
 		}
@@ -74,7 +79,14 @@ func TestOnlySettingsAreReadFromTheEnvironment(t *testing.T) {
 // TestClientCommandsWorkInTheEnvironmentOfANode checks that the settings of a node do not change
 // the effect of client commands.
 func TestClientCommandsWorkInTheEnvironmentOfANode(t *testing.T) {
-	for variable, value := range map[string]string{"KVORUM_SHARD": "2", "KVORUM_IDEMPOTENCY_KEY": "k", "KVORUM_LIMIT": "1", "KVORUM_PREFIX": "p", "KVORUM_JSON": "true", "KVORUM_IF_ABSENT": "true"} {
+	for variable, value := range map[string]string{
+		"KVORUM_SHARD":           "2",
+		"KVORUM_IDEMPOTENCY_KEY": "k",
+		"KVORUM_LIMIT":           "1",
+		"KVORUM_PREFIX":          "p",
+		"KVORUM_JSON":            "true",
+		"KVORUM_IF_ABSENT":       "true",
+	} {
 		t.Setenv(variable, value)
 	}
 	file := filepath.Join(t.TempDir(), "node.yaml")
@@ -114,7 +126,8 @@ func TestDurationsWithoutUnitAreRefused(t *testing.T) {
 		}
 		seen++
 		args := append(strings.Fields(f.command.Path()), "--"+f.flag.Name+"=5")
-		if _, stderr, code := kvorum(t, "", args...); code != exitUsage || !strings.Contains(stderr, f.flag.Name+": 5 has no unit: write 5s") {
+		_, stderr, code := kvorum(t, "", args...)
+		if code != exitUsage || !strings.Contains(stderr, f.flag.Name+": 5 has no unit: write 5s") {
 			t.Errorf("%s=5: code %d, %s", f, code, stderr)
 		}
 	}
@@ -134,7 +147,8 @@ func TestEndpointFollowsListen(t *testing.T) {
 		"listen: :9\nsecret-file: s\nplain-http: on": "http://127.0.0.1:9",
 	} {
 		var c commands
-		_, _, err := parse(&c, []string{"cluster", "status", "--config", writeTemporary(t, []byte(file))}, io.Discard, io.Discard)
+		_, _, err := parse(&c, []string{"cluster", "status", "--config", writeTemporary(t, []byte(file))},
+			io.Discard, io.Discard)
 		if got := c.Cluster.Status.Endpoint; err != nil || !slices.Equal(got, []string{want}) {
 			t.Errorf("%q: %s, %v; want %s", file, got, err, want)
 		}

@@ -49,14 +49,16 @@ func parseSettings(raw []byte, file string, app *kong.Node) (map[string]setting,
 			return nil, fmt.Errorf("line %d: %w", name.Line, err)
 		}
 		if before := lines[flag.Name]; before > 0 {
-			return nil, fmt.Errorf("line %d: %s is given a second time, after line %d: give it once", name.Line, flag.Name, before)
+			return nil, fmt.Errorf("line %d: %s is given a second time, after line %d: give it once",
+				name.Line, flag.Name, before)
 		}
 		lines[flag.Name] = name.Line
 		texts, err := textsOf(value, flag.Target.Kind() == reflect.Slice || flag.Tag.Has("list"))
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", value.Line, flag.Name, err)
 		}
-		if text := strings.Join(texts, ","); text != "" { // an empty value counts as not given, like an empty environment variable
+		// an empty value counts as not given, like an empty environment variable
+		if text := strings.Join(texts, ","); text != "" {
 			given[flag.Name] = setting{text: text, items: texts, from: fmt.Sprintf("%s, line %d", file, name.Line)}
 		}
 	}
@@ -87,10 +89,12 @@ func onlyDocument(raw []byte) (*yaml.Node, error) {
 // yamlError adds advice to the most frequent errors.
 func yamlError(err error) error {
 	if strings.Contains(err.Error(), "cannot start any token") {
-		return fmt.Errorf("%w: a tab at the beginning of a line, or a value that begins with @ or %%? Use spaces, and put the value in quotes", err)
+		return fmt.Errorf("%w: a tab at the beginning of a line, or a value that begins with @ or %%? Use spaces, "+
+			"and put the value in quotes", err)
 	}
 	if strings.Contains(err.Error(), "mapping values are not allowed") {
-		return fmt.Errorf("%w: put a value that holds a colon and a space in quotes, and begin each name in the first column", err)
+		return fmt.Errorf(
+			"%w: put a value that holds a colon and a space in quotes, and begin each name in the first column", err)
 	}
 	return err
 }
@@ -124,10 +128,12 @@ func textOf(node *yaml.Node) (string, error) {
 		return "", errors.New("this flag takes one value, not a list")
 	case node.Kind != yaml.ScalarNode:
 		return "", errors.New("want text, not a nested map")
-	case strings.HasPrefix(node.Tag, "!!binary") || strings.HasPrefix(node.Tag, "!") && !strings.HasPrefix(node.Tag, "!!"):
+	case strings.HasPrefix(node.Tag, "!!binary") ||
+		(strings.HasPrefix(node.Tag, "!") && !strings.HasPrefix(node.Tag, "!!")):
 		return "", fmt.Errorf("tags such as %s are not read: write the value as on the command line", node.Tag)
 	case node.Tag == "!!null" && node.Value != "":
-		return "", fmt.Errorf("%s means null in YAML: leave the line out, or write \"%s\" if you mean the word", node.Value, node.Value)
+		return "", fmt.Errorf("%s means null in YAML: leave the line out, or write \"%s\" if you mean the word",
+			node.Value, node.Value)
 	}
 	return strings.TrimSpace(node.Value), nil
 }
@@ -158,7 +164,8 @@ func (n names) find(name string) (*kong.Flag, error) {
 		return flag, nil
 	}
 	if n.arguments[wanted] {
-		return nil, fmt.Errorf("%q applies to a single command and cannot be set in a file: give --%s on the command line", name, wanted)
+		return nil, fmt.Errorf(
+			"%q applies to a single command and cannot be set in a file: give --%s on the command line", name, wanted)
 	}
 	var all []string
 	for setting := range n.settings {
@@ -170,7 +177,8 @@ func (n names) find(name string) (*kong.Flag, error) {
 	if meant := nearest(strings.ToLower(wanted), all); meant != "" {
 		return nil, fmt.Errorf("%q is not a flag of any command: did you mean %s?", name, meant)
 	}
-	return nil, fmt.Errorf("%q is not a flag of any command: names are those of the flags, without dashes in front", name)
+	return nil, fmt.Errorf("%q is not a flag of any command: names are those of the flags, without dashes in front",
+		name)
 }
 
 // normalizedName removes the differences between the usual spellings of a name.

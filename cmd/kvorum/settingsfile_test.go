@@ -29,10 +29,34 @@ const settingsOfOneNode = "data: /d\njoin: a:1\n"
 // the command line, whatever its YAML type, or is refused in both.
 func TestFileTakesWhatTheCommandLineTakes(t *testing.T) {
 	for _, given := range [][2]string{
-		{"log-level", "off"}, {"memory-quota", "268435456"}, {"memory-quota", "256MiB"}, {"memory-quota", "9007199254740993"}, {"memory-quota", "1e9"},
-		{"name", "1"}, {"name", "010"}, {"name", "0x10"}, {"name", "1_000"}, {"name", "1e3"}, {"name", "yes"}, {"name", "2026-12-18"}, {"name", "1:30"}, {"name", ".inf"}, {"name", "+1"}, {"name", "1.0"},
-		{"max-requests", "010"}, {"max-requests", "0x10"}, {"max-requests", "1_000"}, {"max-requests", "4611686018427387904"}, {"max-requests", "99999999999999999999"}, {"max-requests", "12.5"},
-		{"request-timeout", "5"}, {"request-timeout", "1m"}, {"request-timeout", "on"}, {"allowed-hosts", "a.b,c.d"}, {"slot-function", "hash"}, {"log-level", "on"},
+		{"log-level", "off"},
+		{"memory-quota", "268435456"},
+		{"memory-quota", "256MiB"},
+		{"memory-quota", "9007199254740993"},
+		{"memory-quota", "1e9"},
+		{"name", "1"},
+		{"name", "010"},
+		{"name", "0x10"},
+		{"name", "1_000"},
+		{"name", "1e3"},
+		{"name", "yes"},
+		{"name", "2026-12-18"},
+		{"name", "1:30"},
+		{"name", ".inf"},
+		{"name", "+1"},
+		{"name", "1.0"},
+		{"max-requests", "010"},
+		{"max-requests", "0x10"},
+		{"max-requests", "1_000"},
+		{"max-requests", "4611686018427387904"},
+		{"max-requests", "99999999999999999999"},
+		{"max-requests", "12.5"},
+		{"request-timeout", "5"},
+		{"request-timeout", "1m"},
+		{"request-timeout", "on"},
+		{"allowed-hosts", "a.b,c.d"},
+		{"slot-function", "hash"},
+		{"log-level", "on"},
 	} {
 		name, value := given[0], given[1]
 		others := settingsOfOneNode + "cluster: c\n"
@@ -47,8 +71,12 @@ func TestFileTakesWhatTheCommandLineTakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if flagErr != nil {
-			for from, err := range map[string]error{"(c.yaml, line ": fileErr, "(" + variableOf(name) + ")": variableErr} {
-				if err == nil || !strings.HasPrefix(err.Error(), flagErr.Error()) || !strings.Contains(err.Error(), from) {
+			for from, err := range map[string]error{
+				"(c.yaml, line ":             fileErr,
+				"(" + variableOf(name) + ")": variableErr,
+			} {
+				if err == nil || !strings.HasPrefix(err.Error(), flagErr.Error()) ||
+					!strings.Contains(err.Error(), from) {
 					t.Errorf("%s %s: by the flag %q, %s %v", name, value, flagErr, from, err)
 				}
 			}
@@ -56,20 +84,23 @@ func TestFileTakesWhatTheCommandLineTakes(t *testing.T) {
 		}
 		for from, got := range map[string]*serveCmd{"file": byFile, "variable": byVariable} {
 			if fileErr != nil || variableErr != nil || !sameServe(byFlag, got) {
-				t.Errorf("%s %s by the %s: %+v, by the flag %+v; %v %v", name, value, from, got, byFlag, fileErr, variableErr)
+				t.Errorf("%s %s by the %s: %+v, by the flag %+v; %v %v",
+					name, value, from, got, byFlag, fileErr, variableErr)
 			}
 		}
 	}
 }
 
 func sameServe(a, b *serveCmd) bool {
-	return a.Name == b.Name && reflect.DeepEqual(a.limits, b.limits) && a.logging == b.logging && a.SlotFunction == b.SlotFunction && slices.Equal(a.Join, b.Join)
+	return a.Name == b.Name && reflect.DeepEqual(a.limits, b.limits) && a.logging == b.logging &&
+		a.SlotFunction == b.SlotFunction && slices.Equal(a.Join, b.Join)
 }
 
 // TestSizesOfAllFlagsTakeUnits checks that every server flag with a number of bytes accepts the
 // same units as --memory-quota.
 func TestSizesOfAllFlagsTakeUnits(t *testing.T) {
-	c, err := serveWith(t, settingsOfOneNode+"cluster: c\nname: a\nlog-least-bytes: 16MiB\n", "--queue-bytes=1MB", "--disk-reserve-bytes=8MiB")
+	c, err := serveWith(t, settingsOfOneNode+"cluster: c\nname: a\nlog-least-bytes: 16MiB\n", "--queue-bytes=1MB",
+		"--disk-reserve-bytes=8MiB")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,9 +141,10 @@ func TestSettingsFileIsChecked(t *testing.T) {
 		"--cluster: a":                               "!write cluster",
 		"KVORUM_CLUSTER: a":                          "!write cluster",
 		"cluster: a\nlimit: 5":                       "!give --limit on the command line",
-		"cluster: a\nlog-level: loud":                "!--log-level: must be one of debug, info, warn, error, off, not \"loud\" (c.yaml, line 2)",
-		"":                                           "kvorum", // the default
-		"# nothing":                                  "kvorum",
+		"cluster: a\nlog-level: loud": "!--log-level: must be one of debug, info, warn, error, off, " +
+			"not \"loud\" (c.yaml, line 2)",
+		"":          "kvorum", // the default
+		"# nothing": "kvorum",
 	} {
 		c, err := serveWith(t, lines, "--data=/d")
 		if text, isError := strings.CutPrefix(want, "!"); isError {
@@ -128,14 +160,17 @@ func TestSettingsFileIsChecked(t *testing.T) {
 // TestEmptyVariablesAreIgnored checks that empty variables count as unset, because files with
 // variables and templates often produce them.
 func TestEmptyVariablesAreIgnored(t *testing.T) {
-	for _, variable := range []string{"KVORUM_ENDPOINT", "KVORUM_TIMEOUT", "KVORUM_DIRECT", "KVORUM_CONFIG", "KVORUM_ATTEMPTS"} {
+	for _, variable := range []string{
+		"KVORUM_ENDPOINT", "KVORUM_TIMEOUT", "KVORUM_DIRECT", "KVORUM_CONFIG", "KVORUM_ATTEMPTS",
+	} {
 		t.Setenv(variable, " ")
 	}
 	c := new(commands)
 	if _, _, err := parse(c, []string{"get", "k"}, t.Output(), t.Output()); err != nil {
 		t.Fatal(err)
 	}
-	if c.Get.Timeout != 10*time.Second || c.Get.Endpoint[0] != "http://127.0.0.1:8080" || c.Get.Attempts != nil || c.Get.Direct {
+	if c.Get.Timeout != 10*time.Second || c.Get.Endpoint[0] != "http://127.0.0.1:8080" || c.Get.Attempts != nil ||
+		c.Get.Direct {
 		t.Errorf("%+v", c.Get.connection)
 	}
 }
@@ -143,7 +178,13 @@ func TestEmptyVariablesAreIgnored(t *testing.T) {
 // TestMisspeltVariablesAreReported checks that a server warns about misspelt variables, but not
 // about others with the same prefix.
 func TestMisspeltVariablesAreReported(t *testing.T) {
-	for variable, value := range map[string]string{"KVORUM_MAX_REQUEST": "5", "KVORUM_PORT": "tcp://10.0.0.1:8080", "KVORUM_SERVICE_HOST": "10.0.0.1", "KVORUM_MAX_REQUESTS": "7", "KVORUM_TIMOUT": ""} {
+	for variable, value := range map[string]string{
+		"KVORUM_MAX_REQUEST":  "5",
+		"KVORUM_PORT":         "tcp://10.0.0.1:8080",
+		"KVORUM_SERVICE_HOST": "10.0.0.1",
+		"KVORUM_MAX_REQUESTS": "7",
+		"KVORUM_TIMOUT":       "",
+	} {
 		t.Setenv(variable, value)
 	}
 	var stderr bytes.Buffer

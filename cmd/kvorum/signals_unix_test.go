@@ -25,7 +25,13 @@ func startReading(t *testing.T, args ...string) (s *serverProcess, config *os.Fi
 	if err := errors.Join(err, syscall.Mkfifo(path, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	s = &serverProcess{Cmd: exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProcess$"), t: t, log: log, lines: bufio.NewReader(log), pipe: pipe}
+	s = &serverProcess{
+		Cmd:   exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProcess$"),
+		t:     t,
+		log:   log,
+		lines: bufio.NewReader(log),
+		pipe:  pipe,
+	}
 	s.Env = append(os.Environ(), processArguments+"="+strings.Join(append(args, "--config", path), "\n"))
 	s.Stdout, s.Stderr = pipe, pipe
 	if err := s.Start(); err != nil {

@@ -45,7 +45,9 @@ func (c *healthCmd) Run(p *program) error {
 		return cli.UsageError{Err: err}
 	}
 	transport := &http.Transport{
-		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.Dial(ctx, address)
+		},
 		DisableKeepAlives: true,
 		// Skip certificate verification. The check sends no secret, and it often reaches a node by
 		// an address that is not in the node's certificate.
@@ -85,7 +87,7 @@ func healthURL(given string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	case u.Host == "" || (u.Scheme != "http" && u.Scheme != "https"):
 		return "", fmt.Errorf("%q: want host:port or http://host:port/path", given)
 	case u.Path == "" || u.Path == "/":
 		u.Path = "/v1/health/ready"

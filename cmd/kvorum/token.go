@@ -36,7 +36,8 @@ func (c *createTokenCmd) Run(p *program) error {
 		permissions.Write = []string{""}
 	}
 	if permissions.None() {
-		return cli.Usagef("the token would allow nothing: give --read PREFIX, --write PREFIX, --read-all, --write-all or --admin")
+		return cli.Usagef(
+			"the token would allow nothing: give --read PREFIX, --write PREFIX, --read-all, --write-all or --admin")
 	}
 	kv, err := c.open(nil)
 	if err != nil {
@@ -72,7 +73,8 @@ func (c *listTokensCmd) Run(p *program) error {
 	out := tabwriter.NewWriter(p.stdout, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(out, "NAME\tID\tCREATED\tMAY")
 	for _, t := range tokens {
-		fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", p.printable(t.Name), t.ID, time.Unix(int64(t.Created), 0).Format(time.DateOnly), p.permissions(t.Permissions))
+		fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", p.printable(t.Name), t.ID,
+			time.Unix(int64(t.Created), 0).Format(time.DateOnly), p.permissions(t.Permissions))
 	}
 	return out.Flush()
 }

@@ -19,9 +19,11 @@ type txnCmd struct {
 
 // Help is shown by 'kvorum txn --help'.
 func (*txnCmd) Help() string {
-	return `Executes several operations atomically, in any shards. If all comparisons hold it executes "then", otherwise "else":
+	return `Executes several operations atomically, in any shards. If all comparisons hold it executes "then",
+otherwise "else":
 
-    {"compare":[{"key":"a","value":"1"}],"then":[{"op":"put","key":"b","value":"2"},{"op":"get","key":"c"}],"else":[{"op":"get","key":"a"}]}
+    {"compare":[{"key":"a","value":"1"}],"then":[{"op":"put","key":"b","value":"2"},{"op":"get","key":"c"}],
+     "else":[{"op":"get","key":"a"}]}
 
 A comparison has one of absent, present, revision, value, greater and less. Exit code 4: a comparison did not hold.`
 }

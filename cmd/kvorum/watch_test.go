@@ -23,11 +23,25 @@ func TestWatchPrintsEvents(t *testing.T) {
 		}
 	}
 	for name, test := range map[string]struct{ args, before, after string }{
-		"a key":      {"|a\n", "put\t\"a\\n\"\t1\nready\n", "put\t\"a\\n\"\t2\ndeleted\t\"a\\n\"\n"},
-		"quoted":     {`|--quoted|"a\n"|--from-now`, "ready\n", "put\t\"a\\n\"\t2\ndeleted\t\"a\\n\"\n"},
-		"all, JSON":  {"|--prefix|--json", `{"event":"put","key":"a\n","value":"1","revision":R}` + "\n" + `{"event":"ready"}` + "\n", `{"event":"put","key":"a\n","value":"2","revision":R}` + "\n" + `{"event":"deleted","key":"a\n","revision":R}` + "\n"},
-		"previous":   {"|--prefix=a|--from-now|--previous", "ready\n", "put\t\"a\\n\"\t2\tbefore: 1\ndeleted\t\"a\\n\"\tbefore: 2\n"},
-		"both, JSON": {"|--prefix=a|--from-now|--previous|--json", `{"event":"ready"}` + "\n", `{"event":"put","key":"a\n","value":"2","revision":R,"previous":{"value":"1","revision":R}}` + "\n" + `{"event":"deleted","key":"a\n","revision":R,"previous":{"value":"2","revision":R}}` + "\n"},
+		"a key":  {"|a\n", "put\t\"a\\n\"\t1\nready\n", "put\t\"a\\n\"\t2\ndeleted\t\"a\\n\"\n"},
+		"quoted": {`|--quoted|"a\n"|--from-now`, "ready\n", "put\t\"a\\n\"\t2\ndeleted\t\"a\\n\"\n"},
+		"all, JSON": {
+			"|--prefix|--json",
+			`{"event":"put","key":"a\n","value":"1","revision":R}` + "\n" + `{"event":"ready"}` + "\n",
+			`{"event":"put","key":"a\n","value":"2","revision":R}` + "\n" +
+				`{"event":"deleted","key":"a\n","revision":R}` + "\n",
+		},
+		"previous": {
+			"|--prefix=a|--from-now|--previous",
+			"ready\n",
+			"put\t\"a\\n\"\t2\tbefore: 1\ndeleted\t\"a\\n\"\tbefore: 2\n",
+		},
+		"both, JSON": {
+			"|--prefix=a|--from-now|--previous|--json",
+			`{"event":"ready"}` + "\n",
+			`{"event":"put","key":"a\n","value":"2","revision":R,"previous":{"value":"1","revision":R}}` + "\n" +
+				`{"event":"deleted","key":"a\n","revision":R,"previous":{"value":"2","revision":R}}` + "\n",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			put("1")
@@ -35,7 +49,8 @@ func TestWatchPrintsEvents(t *testing.T) {
 			defer cancel()
 			stdout, stderr := &syncBuffer{grew: make(chan struct{}, 1)}, &syncBuffer{grew: make(chan struct{}, 1)}
 			ended := make(chan int, 1)
-			args := strings.Split("watch|--endpoint="+url+strings.ReplaceAll(test.args, "|--prefix|", "|--prefix=|"), "|")
+			args := strings.Split("watch|--endpoint="+url+strings.ReplaceAll(test.args, "|--prefix|", "|--prefix=|"),
+				"|")
 			go func() { ended <- run(ctx, args, strings.NewReader(""), stdout, stderr) }()
 			limit := time.After(time.Minute)
 			waitFor := func(want string) {

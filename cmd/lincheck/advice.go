@@ -19,7 +19,8 @@ func (c *check) advice(r linearizability.Report) []string {
 	}
 	lines := []string{"To decide the undecided keys, try:"}
 	if reached[linearizability.MemoryLimit] {
-		lines = append(lines, fmt.Sprintf("  --memory %d: more memory (MiB; the process can use twice as much)", 4*c.Memory))
+		lines = append(lines,
+			fmt.Sprintf("  --memory %d: more memory (MiB; the process can use twice as much)", 4*c.Memory))
 		if c.Workers != 1 {
 			lines = append(lines, "  --workers 1: all memory for one key at a time")
 		}
@@ -33,5 +34,6 @@ func (c *check) advice(r linearizability.Report) []string {
 	if c.Commits == "" {
 		return append(lines, "  --commits FILE: the commit log of the store; its replay needs little time and memory")
 	}
-	return append(lines, "  a history in which each value is written once, or writes have idempotency keys: the replay can tell them apart")
+	return append(lines, "  a history in which each value is written once, or writes have idempotency keys: "+
+		"the replay can tell them apart")
 }

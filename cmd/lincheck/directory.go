@@ -23,17 +23,20 @@ func reportFiles() []string { return append(linearizability.ReportFiles(), trace
 func checkReportDirectory(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0:
+	case errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0):
 		return nil
 	case err != nil:
 		return fmt.Errorf("report: %w", err)
 	}
 	if marker, err := os.Lstat(filepath.Join(dir, reportMarker)); err != nil || !marker.Mode().IsRegular() {
-		return fmt.Errorf("report: %s has a file %s, which lincheck did not write: give --report a directory that is new, empty or from an earlier report", dir, entries[0].Name())
+		return fmt.Errorf("report: %s has a file %s, which lincheck did not write: give --report a directory that is "+
+			"new, empty or from an earlier report", dir, entries[0].Name())
 	}
 	for _, name := range reportFiles() {
 		if file, err := os.Lstat(filepath.Join(dir, name)); err == nil && !file.Mode().IsRegular() {
-			return fmt.Errorf("report: %s in %s is not a regular file, so lincheck did not write it: give --report another directory", name, dir)
+			return fmt.Errorf(
+				"report: %s in %s is not a regular file, so lincheck did not write it: give --report another directory",
+				name, dir)
 		}
 	}
 	return nil
@@ -48,7 +51,8 @@ func makeReportDirectory(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, reportMarker), []byte("lincheck writes its report here\n"), 0o644); err != nil {
+	err := os.WriteFile(filepath.Join(dir, reportMarker), []byte("lincheck writes its report here\n"), 0o644)
+	if err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
 	return nil

@@ -21,8 +21,16 @@ func TestDirectoriesWithOtherFilesAreRefused(t *testing.T) {
 		code  int
 	}{
 		{"new", nil, exitLinearizable},
-		{"of an earlier report", map[string]string{reportMarker: "x", "index.html": "old", "viewer.html": "old", "report.txt": "old"}, exitLinearizable},
-		{"of an earlier report, with notes beside it", map[string]string{reportMarker: "x", "index.html": "old", "notes.txt": "mine"}, exitLinearizable},
+		{
+			"of an earlier report",
+			map[string]string{reportMarker: "x", "index.html": "old", "viewer.html": "old", "report.txt": "old"},
+			exitLinearizable,
+		},
+		{
+			"of an earlier report, with notes beside it",
+			map[string]string{reportMarker: "x", "index.html": "old", "notes.txt": "mine"},
+			exitLinearizable,
+		},
 		{"somebody else's page", map[string]string{"index.html": "mine"}, exitUsage},
 		{"somebody else's directory", map[string]string{"notes.txt": "mine"}, exitUsage},
 		{"a directory in the way", map[string]string{reportMarker: "x", "viewer.html": ""}, exitUsage},
@@ -54,7 +62,8 @@ func TestDirectoriesWithOtherFilesAreRefused(t *testing.T) {
 		for name, content := range c.files {
 			now, err := os.ReadFile(filepath.Join(dir, name))
 			ours := name == reportMarker || strings.HasSuffix(name, ".html") || name == "report.txt"
-			if kept := err == nil && string(now) == content; content != "" && !strings.HasPrefix(content, "-> ") && kept == (c.code == exitLinearizable && ours) {
+			kept := err == nil && string(now) == content
+			if content != "" && !strings.HasPrefix(content, "-> ") && kept == (c.code == exitLinearizable && ours) {
 				t.Errorf("%s: %s is %q (%v)", c.name, name, now, err)
 			}
 		}
@@ -76,14 +85,16 @@ func TestDirectoriesWithOtherFilesAreRefused(t *testing.T) {
 func TestReportDirectoryIsCheckedFirst(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
 	var stdout, stderr bytes.Buffer
-	if code := run(context.Background(), []string{"--report", dir, file(t, "h", "{")}, nil, &stdout, &stderr); code != exitUsage {
+	code := run(context.Background(), []string{"--report", dir, file(t, "h", "{")}, nil, &stdout, &stderr)
+	if code != exitUsage {
 		t.Errorf("exit code %d", code)
 	}
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("the directory was made")
 	}
 	stderr.Reset()
-	if code := run(context.Background(), []string{"--report", filepath.Dir(file(t, "mine", "x")), file(t, "h", "{")}, nil, &stdout, &stderr); code != exitUsage || !strings.Contains(stderr.String(), "has a file mine") {
+	if code := run(context.Background(), []string{"--report", filepath.Dir(file(t, "mine", "x")), file(t, "h", "{")},
+		nil, &stdout, &stderr); code != exitUsage || !strings.Contains(stderr.String(), "has a file mine") {
 		t.Errorf("exit code %d: %s", code, &stderr)
 	}
 }
@@ -98,7 +109,7 @@ func TestReportOnTransactions(t *testing.T) {
 		}
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "index.html"))
-	if err != nil || !strings.Contains(string(page), "<code>G0</code>") && !strings.Contains(string(page), ">G0<") {
+	if err != nil || (!strings.Contains(string(page), "<code>G0</code>") && !strings.Contains(string(page), ">G0<")) {
 		t.Errorf("%v: %.200s", err, page)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "viewer.html")); err == nil {
@@ -125,14 +136,20 @@ type full struct{}
 func (full) Write([]byte) (int, error) { return 0, errors.New("no space") }
 
 func TestFailedOutputKeepsABadVerdict(t *testing.T) {
-	for content, want := range map[string]int{write1 + write2 + fresh: exitUsage, write1 + write2 + stale: exitViolation, "": exitUndecided} {
+	for content, want := range map[string]int{
+		write1 + write2 + fresh: exitUsage,
+		write1 + write2 + stale: exitViolation,
+		"":                      exitUndecided,
+	} {
 		history := file(t, "h", content)
 		stdout := &spoiler{dir: filepath.Join(t.TempDir(), "out")}
 		var stderr bytes.Buffer
-		if code := run(context.Background(), []string{"--report", stdout.dir, history}, nil, stdout, &stderr); code != want || stdout.err != nil || !strings.Contains(stderr.String(), "report") {
+		code := run(context.Background(), []string{"--report", stdout.dir, history}, nil, stdout, &stderr)
+		if code != want || stdout.err != nil || !strings.Contains(stderr.String(), "report") {
 			t.Errorf("report: exit code %d, want %d (%v)\n%s", code, want, stdout.err, &stderr)
 		}
-		if code := run(context.Background(), []string{history}, nil, full{}, &stderr); code != want || !strings.Contains(stderr.String(), "no space") {
+		if code := run(context.Background(), []string{history}, nil, full{}, &stderr); code != want ||
+			!strings.Contains(stderr.String(), "no space") {
 			t.Errorf("summary: exit code %d, want %d", code, want)
 		}
 	}
@@ -152,12 +169,39 @@ func TestAdviceNamesTheFlags(t *testing.T) {
 		want    []string
 		without string
 	}{
-		{"memory", check{Memory: 1024}, report(linearizability.MemoryLimit), []string{"--memory 4096", "--workers 1", "--commits FILE"}, "--timeout"},
-		{"memory of one", check{Memory: 1024, Workers: 1}, report(linearizability.MemoryLimit), []string{"--memory 4096"}, "--workers"},
-		{"time", check{Timeout: 5 * 60e9}, report(linearizability.TimeLimit), []string{"--timeout 20m0s", "--commits FILE"}, "--memory"},
+		{
+			"memory",
+			check{Memory: 1024},
+			report(linearizability.MemoryLimit),
+			[]string{"--memory 4096", "--workers 1", "--commits FILE"},
+			"--timeout",
+		},
+		{
+			"memory of one", check{Memory: 1024, Workers: 1}, report(linearizability.MemoryLimit),
+			[]string{"--memory 4096"}, "--workers",
+		},
+		{
+			"time",
+			check{Timeout: 5 * 60e9},
+			report(linearizability.TimeLimit),
+			[]string{"--timeout 20m0s", "--commits FILE"},
+			"--memory",
+		},
 		{"canceled", check{}, report(linearizability.Canceled), []string{"interrupt"}, "--memory"},
-		{"all, with commits", check{Memory: 1, Timeout: 1e9, Commits: "c"}, report(linearizability.MemoryLimit, linearizability.TimeLimit), []string{"--memory 4", "--timeout 4s", "idempotency keys"}, "--commits"},
-		{"nothing undecided", check{}, linearizability.Report{Keys: []linearizability.KeyReport{{Verdict: linearizability.Violation}}}, nil, "What"},
+		{
+			"all, with commits",
+			check{Memory: 1, Timeout: 1e9, Commits: "c"},
+			report(linearizability.MemoryLimit, linearizability.TimeLimit),
+			[]string{"--memory 4", "--timeout 4s", "idempotency keys"},
+			"--commits",
+		},
+		{
+			"nothing undecided",
+			check{},
+			linearizability.Report{Keys: []linearizability.KeyReport{{Verdict: linearizability.Violation}}},
+			nil,
+			"What",
+		},
 	} {
 		got := strings.Join(c.c.advice(c.r), "\n")
 		for _, want := range c.want {

@@ -26,14 +26,17 @@ func newProgress(out io.Writer) *progress { return &progress{out: out} }
 func (p *progress) update(now linearizability.Progress) {
 	p.once.Do(func() {
 		if file, ok := p.out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-			p.bar = progressbar.NewOptions(max(1, now.TotalOperations), progressbar.OptionSetWriter(p.out), progressbar.OptionShowCount(),
-				progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetPredictTime(false))
+			p.bar = progressbar.NewOptions(max(1, now.TotalOperations), progressbar.OptionSetWriter(p.out),
+				progressbar.OptionShowCount(),
+				progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(),
+				progressbar.OptionSetPredictTime(false))
 		}
 	})
 	if p.bar == nil {
 		return
 	}
-	p.bar.Describe(fmt.Sprintf("%d of %d keys, %d in violation, %d undecided", now.Keys, now.TotalKeys, now.Violations, now.Undecided))
+	p.bar.Describe(fmt.Sprintf("%d of %d keys, %d in violation, %d undecided",
+		now.Keys, now.TotalKeys, now.Violations, now.Undecided))
 	_ = p.bar.Set(now.Operations) // the check goes on without the bar
 }
 

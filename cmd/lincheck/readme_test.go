@@ -17,7 +17,8 @@ func TestOutputInREADME(t *testing.T) {
 		t.Fatal(err)
 	}
 	normal := func(line string) string {
-		return regexp.MustCompile(`in [0-9.]+[mµ]?s$`).ReplaceAllString(strings.Join(strings.Fields(line), " "), "in TIME")
+		return regexp.MustCompile(`in [0-9.]+[mµ]?s$`).ReplaceAllString(strings.Join(strings.Fields(line), " "),
+			"in TIME")
 	}
 	examples := strings.Split(string(page), "\n$ ./lincheck ")[1:]
 	if len(examples) < 2 {

@@ -101,7 +101,7 @@ func (c *check) validate() error {
 }
 
 func (c *check) edn() bool {
-	return c.Format == "edn" || c.Format == "" && strings.EqualFold(filepath.Ext(c.File), ".edn")
+	return c.Format == "edn" || (c.Format == "" && strings.EqualFold(filepath.Ext(c.File), ".edn"))
 }
 
 func exitCode(v linearizability.Verdict) int {
@@ -137,7 +137,12 @@ func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writ
 	if err != nil {
 		return "", err
 	}
-	opt := linearizability.Options{Model: history.Model, Timeout: c.Timeout, MaxMemory: c.Memory << 20, Workers: c.Workers}
+	opt := linearizability.Options{
+		Model:     history.Model,
+		Timeout:   c.Timeout,
+		MaxMemory: c.Memory << 20,
+		Workers:   c.Workers,
+	}
 	if c.Commits != "" {
 		if opt.Commits, err = readCommits(c.Commits, history.Model); err != nil {
 			return "", err
@@ -154,7 +159,8 @@ func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writ
 	bar.finish()
 	report.Advice = c.advice(report)
 	if report.Verdict == linearizability.Disagreement {
-		fmt.Fprintln(stderr, "lincheck: THE TWO METHODS CONTRADICT EACH OTHER: one of them has a bug. Please report this history.")
+		fmt.Fprintln(stderr,
+			"lincheck: THE TWO METHODS CONTRADICT EACH OTHER: one of them has a bug. Please report this history.")
 	}
 	err = report.WriteSummary(stdout)
 	if c.Report != "" {
@@ -179,7 +185,8 @@ func (c *check) open(stdin io.Reader) (io.ReadCloser, error) {
 		return io.NopCloser(stdin), nil
 	}
 	if info, err := os.Stat(c.File); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory: give the file in it, such as %s", c.File, filepath.Join(c.File, "history.jsonl"))
+		return nil, fmt.Errorf("%s is a directory: give the file in it, such as %s",
+			c.File, filepath.Join(c.File, "history.jsonl"))
 	}
 	return os.Open(c.File)
 }

@@ -20,7 +20,8 @@ func TestEachVisitCountsOnce(t *testing.T) {
 	}
 	visitors.Wait()
 	var out bytes.Buffer
-	if err := run(t.Context(), c, []string{"/"}, &out); err != nil || !bytes.HasSuffix(out.Bytes(), []byte(" today, 21 in all\n")) {
+	err := run(t.Context(), c, []string{"/"}, &out)
+	if err != nil || !bytes.HasSuffix(out.Bytes(), []byte(" today, 21 in all\n")) {
 		t.Errorf("%s%v", &out, err)
 	}
 }

@@ -28,7 +28,8 @@ func TestMoneyIsNeverLostNorMade(t *testing.T) {
 		clerks.Go(func() {
 			from, to := names[i%3], names[(i+1+i/3)%3]
 			for range 5 {
-				if err := run(t.Context(), c, []string{"move", from, to, "4"}, &bytes.Buffer{}); err != nil && !errors.Is(err, errTooLittle) {
+				if err := run(t.Context(), c, []string{"move", from, to, "4"}, &bytes.Buffer{}); err != nil &&
+					!errors.Is(err, errTooLittle) {
 					t.Error(err)
 				}
 				all, err := balances(t.Context(), c, names)
@@ -40,7 +41,8 @@ func TestMoneyIsNeverLostNorMade(t *testing.T) {
 	}
 	clerks.Wait()
 	var out bytes.Buffer
-	if err := run(t.Context(), c, []string{"show", "alice", "nobody"}, &out); err != nil || !strings.HasSuffix(out.String(), "\nnobody 0\n") {
+	err := run(t.Context(), c, []string{"show", "alice", "nobody"}, &out)
+	if err != nil || !strings.HasSuffix(out.String(), "\nnobody 0\n") {
 		t.Errorf("%s%v", &out, err)
 	}
 }
@@ -73,7 +75,14 @@ func TestContendedTransfersNeedNoRetry(t *testing.T) {
 }
 
 func TestWrongArguments(t *testing.T) {
-	for _, args := range [][]string{nil, {"show"}, {"move", "a", "a", "1"}, {"move", "a", "b", "-1"}, {"deposit", "a", "much"}, {"steal", "a", "1"}} {
+	for _, args := range [][]string{
+		nil,
+		{"show"},
+		{"move", "a", "a", "1"},
+		{"move", "a", "b", "-1"},
+		{"deposit", "a", "much"},
+		{"steal", "a", "1"},
+	} {
 		if err := run(t.Context(), nil, args, &bytes.Buffer{}); err == nil {
 			t.Error(fmt.Sprint(args, " is accepted"))
 		}

@@ -48,7 +48,8 @@ func TestSecretFileErrorsSayWhatToDo(t *testing.T) {
 			t.Errorf("%s: got %v, want an error without the content", name, err)
 		}
 	}
-	if _, err := ReadSecrets(filepath.Join(t.TempDir(), "none")); err == nil || !strings.Contains(err.Error(), "kvorum secret new") {
+	_, err := ReadSecrets(filepath.Join(t.TempDir(), "none"))
+	if err == nil || !strings.Contains(err.Error(), "kvorum secret new") {
 		t.Errorf("no file: got %v", err)
 	}
 }
@@ -69,7 +70,8 @@ func TestDerivedBytesDifferByPurposeAndSecret(t *testing.T) {
 
 func TestTokenHasItsIDAndMatchesItsHash(t *testing.T) {
 	id, token := NewToken()
-	if TokenID(token) != id || IsOfCluster(token) || !Matches(token, HashToken(token)) || Matches(token+"x", HashToken(token)) {
+	if TokenID(token) != id || IsOfCluster(token) || !Matches(token, HashToken(token)) ||
+		Matches(token+"x", HashToken(token)) {
 		t.Errorf("token %q with id %q", token, id)
 	}
 	admin := NewSecret().AdminToken()
@@ -86,8 +88,15 @@ func TestTokenHasItsIDAndMatchesItsHash(t *testing.T) {
 func TestTokenOfRequest(t *testing.T) {
 	basic := func(text string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(text)) }
 	for header, want := range map[string]string{
-		"Bearer kvt_a_b": "kvt_a_b", "bearer  kvt_a_b": "kvt_a_b", basic("me:kvt_a_b"): "kvt_a_b", basic(":kvt_a_b"): "kvt_a_b", basic("kvt_a_b:"): "kvt_a_b",
-		basic("kvt_a_b"): "kvt_a_b", "Basic %": "", "Digest x": "", "": "",
+		"Bearer kvt_a_b":    "kvt_a_b",
+		"bearer  kvt_a_b":   "kvt_a_b",
+		basic("me:kvt_a_b"): "kvt_a_b",
+		basic(":kvt_a_b"):   "kvt_a_b",
+		basic("kvt_a_b:"):   "kvt_a_b",
+		basic("kvt_a_b"):    "kvt_a_b",
+		"Basic %":           "",
+		"Digest x":          "",
+		"":                  "",
 	} {
 		if token, sent := TokenOf(http.Header{"Authorization": {header}}); token != want || !sent {
 			t.Errorf("%q: got %q, %v, want %q", header, token, sent, want)
@@ -107,7 +116,7 @@ func FuzzAuthorization(f *testing.F) {
 	f.Add("Basic OmEK")
 	f.Fuzz(func(t *testing.T, header string) {
 		token, sent := TokenOf(http.Header{"Authorization": {header}})
-		if !sent || TokenID(token) != "" && !strings.HasPrefix(token, tokenPrefix) {
+		if !sent || (TokenID(token) != "" && !strings.HasPrefix(token, tokenPrefix)) {
 			t.Errorf("%q gives the token %q, %v", header, token, sent)
 		}
 	})

@@ -34,8 +34,14 @@ func NewAuthority(s Secret) *Authority {
 	public, _ := key.PublicKey.Bytes() // fails only for a key that is not valid
 	id := sha256.Sum256(public)
 	return &Authority{key: key, certificate: &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "kvorum cluster"}, NotBefore: time.Unix(0, 0), NotAfter: certificateExpiry(),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, SubjectKeyId: id[:20],
+		SerialNumber:          big.NewInt(1),
+		Subject:               pkix.Name{CommonName: "kvorum cluster"},
+		NotBefore:             time.Unix(0, 0),
+		NotAfter:              certificateExpiry(),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageCertSign,
+		SubjectKeyId:          id[:20],
 	}}
 }
 
@@ -57,16 +63,22 @@ func (a *Authority) PEM() ([]byte, error) {
 // that trusts this authority trusts every node of the cluster.
 func (a *Authority) Sign(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "kvorum node"}, NotBefore: time.Unix(0, 0), NotAfter: certificateExpiry(),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		SerialNumber: big.NewInt(2),
+		Subject:      pkix.Name{CommonName: "kvorum node"},
+		NotBefore:    time.Unix(0, 0),
+		NotAfter:     certificateExpiry(),
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		// Always include localhost, because clients may connect through a forwarded port, as with
 		// containers.
-		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+		DNSNames:    []string{"localhost"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
 	if hello.ServerName != "" {
 		template.DNSNames = append(template.DNSNames, hello.ServerName)
 	}
-	if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && len(local.IP) > 0 { // under WASI the local address has no IP
+	// under WASI the local address has no IP
+	if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && len(local.IP) > 0 {
 		template.IPAddresses = append(template.IPAddresses, local.IP)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, a.key.Public(), a.key)

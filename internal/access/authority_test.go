@@ -32,7 +32,8 @@ func TestAuthoritySignsForEachName(t *testing.T) {
 			go func() {
 				conn, err := l.Accept()
 				if err == nil {
-					err = tls.Server(conn, &tls.Config{GetCertificate: NewAuthority(signer).Sign}).HandshakeContext(t.Context())
+					err = tls.Server(conn,
+						&tls.Config{GetCertificate: NewAuthority(signer).Sign}).HandshakeContext(t.Context())
 					conn.Close()
 				}
 				done <- err

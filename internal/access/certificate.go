@@ -43,7 +43,8 @@ func (c *Certificate) Reload() (changed bool, err error) {
 		return false, fmt.Errorf("certificate %s with key %s: %w", c.file, c.keyFile, err)
 	}
 	if old := c.present.Load(); old != nil {
-		if slices.EqualFunc(old.chain, next.chain, (*x509.Certificate).Equal) && old.authorities.Equal(next.authorities) {
+		if slices.EqualFunc(old.chain, next.chain, (*x509.Certificate).Equal) &&
+			old.authorities.Equal(next.authorities) {
 			return false, nil
 		}
 		if err := c.check(next); err != nil && c.check(old) == nil {
@@ -60,7 +61,8 @@ func (c *Certificate) read() (*loadedCertificate, error) {
 		return nil, err
 	}
 	loaded := &loadedCertificate{pair: pair, authorities: x509.NewCertPool()}
-	if loaded.chain, err = x509.ParseCertificates(slices.Concat(pair.Certificate...)); err != nil || c.authorityFile == "" {
+	loaded.chain, err = x509.ParseCertificates(slices.Concat(pair.Certificate...))
+	if err != nil || c.authorityFile == "" {
 		return loaded, err
 	}
 	text, err := os.ReadFile(c.authorityFile)
@@ -84,7 +86,8 @@ func (c *Certificate) Check() error { return c.check(c.present.Load()) }
 
 func (c *Certificate) check(l *loadedCertificate) error {
 	if own, now := l.chain[0], time.Now(); now.Before(own.NotBefore) || now.After(own.NotAfter) {
-		return fmt.Errorf("the certificate %s is valid only from %s to %s: renew it, or correct the clock", c.file, own.NotBefore.Format(time.RFC3339), own.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("the certificate %s is valid only from %s to %s: renew it, or correct the clock",
+			c.file, own.NotBefore.Format(time.RFC3339), own.NotAfter.Format(time.RFC3339))
 	}
 	if c.authorityFile == "" {
 		return nil
@@ -107,6 +110,10 @@ func (l *loadedCertificate) verify(chain []*x509.Certificate) error {
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: l.authorities, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots:         l.authorities,
+		Intermediates: between,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
 	return err
 }

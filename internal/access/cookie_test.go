@@ -24,7 +24,8 @@ func TestOnlySignedAndFreshCookiesAreAccepted(t *testing.T) {
 		"other token":         {[]string{"old"}, strings.TrimPrefix(value, "reader"), now, false},
 		"later end":           {[]string{"old"}, strings.Replace(value, "1800.", "1801.", 1), now, false},
 	} {
-		if got, valid := NewCookieSigner(test.keys).Check(test.value, test.at); valid != test.want || valid && got != cookie {
+		got, valid := NewCookieSigner(test.keys).Check(test.value, test.at)
+		if valid != test.want || (valid && got != cookie) {
 			t.Errorf("%s: %v, %t", name, got, valid)
 		}
 	}

@@ -63,7 +63,9 @@ func ReadSecrets(path string) ([]Secret, error) {
 		}
 		bytes, err := hex.DecodeString(line)
 		if err != nil || len(bytes) != len(Secret{}) {
-			return nil, fmt.Errorf("%s, line %d: a secret has 64 hexadecimal digits: make a file with 'kvorum secret new FILE'", path, number+1)
+			return nil, fmt.Errorf(
+				"%s, line %d: a secret has 64 hexadecimal digits: make a file with 'kvorum secret new FILE'",
+				path, number+1)
 		}
 		secrets = append(secrets, Secret(bytes))
 	}

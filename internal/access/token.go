@@ -92,5 +92,6 @@ func TokenOf(h http.Header) (token string, sent bool) {
 // IsStoredToken reports whether id and hash have the form that NewToken and HashToken give.
 func IsStoredToken(id, hash string) bool {
 	sum, err := hex.DecodeString(hash)
-	return err == nil && len(sum) == sha256.Size && len(id) == idLength && strings.Trim(id, "abcdefghijklmnopqrstuvwxyz234567") == ""
+	return err == nil && len(sum) == sha256.Size && len(id) == idLength &&
+		strings.Trim(id, "abcdefghijklmnopqrstuvwxyz234567") == ""
 }

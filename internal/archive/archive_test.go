@@ -75,7 +75,8 @@ func TestBackupIsReadAsWritten(t *testing.T) {
 func TestEveryCutIsNoticed(t *testing.T) {
 	var text bytes.Buffer
 	w, err := NewWriter(&text, Header{Cluster: "c", Keys: 1, HighestRevision: 3})
-	if err != nil || w.Row(wire.Entry{Key: []byte("key"), Value: []byte("value"), Revision: 3}) != nil || w.End() != nil {
+	if err != nil || w.Row(wire.Entry{Key: []byte("key"), Value: []byte("value"), Revision: 3}) != nil ||
+		w.End() != nil {
 		t.Fatal(err)
 	}
 	whole := text.String()

@@ -41,7 +41,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, foreign(line)
 	}
 	if r.Header.Version != version {
-		return nil, fmt.Errorf("the backup has version %d of the format, and this program knows version %d only: use a newer version of kvorum", r.Header.Version, version)
+		return nil, fmt.Errorf("the backup has version %d of the format, and this program knows version %d only: "+
+			"use a newer version of kvorum", r.Header.Version, version)
 	}
 	r.sum.Write(line)
 	return r, nil
@@ -64,7 +65,8 @@ func foreign(line []byte) error {
 	if json.Unmarshal(line, &problem) != nil || problem.Code == "" {
 		return errForeign
 	}
-	return fmt.Errorf("%w, but an error that a server sent in its place: %s: %s", errForeign, problem.Code, problem.Detail)
+	return fmt.Errorf("%w, but an error that a server sent in its place: %s: %s",
+		errForeign, problem.Code, problem.Detail)
 }
 
 // Next returns the next key. It returns io.EOF after it has read the last line and verified the
@@ -116,7 +118,8 @@ func (r *Reader) end(line []byte) error {
 	}
 	sum := hex.EncodeToString(r.sum.Sum(nil))
 	if sum != end.SHA256 || end.Count != r.count || r.Header.Keys != r.count {
-		return fmt.Errorf("%w: its SHA-256 is %s and it has %d keys; there were %s and %d when it was written", ErrDamaged, sum, r.count, end.SHA256, end.Count)
+		return fmt.Errorf("%w: its SHA-256 is %s and it has %d keys; there were %s and %d when it was written",
+			ErrDamaged, sum, r.count, end.SHA256, end.Count)
 	}
 	switch _, err := r.lines.ReadByte(); {
 	case err == nil:

@@ -44,8 +44,21 @@ func dependencies(t *testing.T, main string) (all []dependency) {
 // checkTestTools: the production binary contains no simulator, no checker and no test library. A
 // violation names the package that imports it.
 func checkTestTools(all []dependency) (violations []string) {
-	banned := []string{"github.com/tetratelabs/wazero", "github.com/bytecodealliance/wasmtime-go", "github.com/anishathalye/porcupine", "pgregory.net/rapid", "github.com/getkin/kin-openapi",
-		module + "/sim", module + "/internal/testkit", module + "/linearizability", module + "/jepsen-lite", module + "/internal/archtest", "net/http/httptest", "net/http/pprof", "testing"}
+	banned := []string{
+		"github.com/tetratelabs/wazero",
+		"github.com/bytecodealliance/wasmtime-go",
+		"github.com/anishathalye/porcupine",
+		"pgregory.net/rapid",
+		"github.com/getkin/kin-openapi",
+		module + "/sim",
+		module + "/internal/testkit",
+		module + "/linearizability",
+		module + "/jepsen-lite",
+		module + "/internal/archtest",
+		"net/http/httptest",
+		"net/http/pprof",
+		"testing",
+	}
 	allowed := map[string]string{ // importer -> what it may import
 		"github.com/hashicorp/raft": "testing", // its testing.go is no _test file
 	}
@@ -54,8 +67,10 @@ func checkTestTools(all []dependency) (violations []string) {
 			if within(d.ImportPath, "testing") || allowed[d.ImportPath] == imported {
 				continue
 			}
-			if slices.ContainsFunc(banned, func(b string) bool { return within(imported, b) }) && !within(d.ImportPath, topOf(imported)) {
-				violations = append(violations, fmt.Sprintf("the production binary contains %s: %s imports it", imported, d.ImportPath))
+			if slices.ContainsFunc(banned, func(b string) bool { return within(imported, b) }) &&
+				!within(d.ImportPath, topOf(imported)) {
+				violations = append(violations,
+					fmt.Sprintf("the production binary contains %s: %s imports it", imported, d.ImportPath))
 			}
 		}
 	}
@@ -83,8 +98,11 @@ func TestProductionBinaryHasNoTestTools(t *testing.T) {
 }
 
 func TestTestToolsInTheBinaryAreReported(t *testing.T) {
-	for _, imported := range []string{"github.com/tetratelabs/wazero", "github.com/tetratelabs/wazero/api", "github.com/anishathalye/porcupine",
-		"pgregory.net/rapid", "testing", "net/http/httptest", module + "/sim/internal/disk", module + "/jepsen-lite/internal/cluster"} {
+	for _, imported := range []string{
+		"github.com/tetratelabs/wazero", "github.com/tetratelabs/wazero/api", "github.com/anishathalye/porcupine",
+		"pgregory.net/rapid", "testing", "net/http/httptest", module + "/sim/internal/disk",
+		module + "/jepsen-lite/internal/cluster",
+	} {
 		got := checkTestTools([]dependency{{module + "/cmd/kvorum", []string{"fmt", imported}}})
 		if len(got) != 1 || !strings.Contains(got[0], imported) {
 			t.Errorf("%s is not reported: %q", imported, got)
@@ -116,7 +134,8 @@ func TestImageHasTheSources(t *testing.T) {
 		}
 		for above := directory; !slices.Contains(lines, "!"+above); above = path.Dir(above) {
 			if above == "." {
-				t.Errorf(".dockerignore leaves out %s, which cmd/kvorum is built from: add a line !%s", directory, directory)
+				t.Errorf(".dockerignore leaves out %s, which cmd/kvorum is built from: add a line !%s",
+					directory, directory)
 				break
 			}
 		}

@@ -27,8 +27,10 @@ func checkCommentWidth(all []source) (violations []string) {
 				width := 4*tabs + utf8.RuneCountInString(c.Text)
 				alone := strings.Trim(s.line(at.Line)[:tabs], "\t") == ""
 				oneWord := !strings.Contains(strings.TrimPrefix(c.Text, "// "), " ") // such as an address
-				if alone && width > maxColumns && !oneWord && !strings.HasPrefix(c.Text, "//go:") && !strings.HasPrefix(c.Text, "//\t") && !strings.HasPrefix(c.Text, "/*") {
-					violations = append(violations, s.violation(c, fmt.Sprintf("a comment of %d columns: wrap it at %d", width, maxColumns)))
+				if alone && width > maxColumns && !oneWord && !strings.HasPrefix(c.Text, "//go:") &&
+					!strings.HasPrefix(c.Text, "//\t") && !strings.HasPrefix(c.Text, "/*") {
+					violations = append(violations,
+						s.violation(c, fmt.Sprintf("a comment of %d columns: wrap it at %d", width, maxColumns)))
 				}
 			}
 		}
@@ -41,12 +43,18 @@ func TestCommentsAreWrapped(t *testing.T) { checkRepository(t, checkCommentWidth
 func TestWideCommentsAreReported(t *testing.T) {
 	text := func(width int) string { return "// " + strings.Repeat("a ", (width-3)/2-1) + "bc"[:2-width%2] }
 	checkSnippets(t, checkCommentWidth, map[string]snippet{
-		"too wide":    {"internal/node/a.go", "package node\n\n" + text(102) + "\nvar a int", "internal/node/a.go:3: a comment of"},
+		"too wide": {
+			"internal/node/a.go", "package node\n\n" + text(102) + "\nvar a int", "internal/node/a.go:3: a comment of",
+		},
 		"just fits":   {"internal/node/a.go", "package node\n\n" + text(100) + "\nvar a int", ""},
 		"indented":    {"internal/node/a.go", "package node\n\nfunc f() {\n\t" + text(100) + "\n}", "wrap it at 100"},
 		"behind code": {"internal/node/a.go", "package node\n\nvar a int " + text(100), ""},
 		"a table":     {"internal/node/a.go", "package node\n\n//\t" + strings.Repeat("a ", 100) + "\nvar a int", ""},
-		"an address":  {"internal/node/a.go", "package node\n\n// https://example.org/" + strings.Repeat("a", 100) + "\nvar a int", ""},
+		"an address": {
+			"internal/node/a.go",
+			"package node\n\n// https://example.org/" + strings.Repeat("a", 100) + "\nvar a int",
+			"",
+		},
 	})
 }
 
@@ -58,11 +66,13 @@ type allowedSleep struct {
 
 func allowedSleeps() map[string]allowedSleep {
 	return map[string]allowedSleep{
-		"internal/node/dev_test.go":          {1, "polls a condition over HTTP, at most 30 s"},
-		"jepsen-lite/proxy_leader_test.go":   {1, "polls who leads, until the context ends"},
-		"internal/httpapi/harness_test.go":   {2, "polls conditions until a deadline"},
-		"replica/controller/bench_test.go":   {1, "paces writers in virtual time"},
-		"jepsen-lite/clients_faults_test.go": {1, "an endpoint is silent for longer than the timeout of a client in another process"},
+		"internal/node/dev_test.go":        {1, "polls a condition over HTTP, at most 30 s"},
+		"jepsen-lite/proxy_leader_test.go": {1, "polls who leads, until the context ends"},
+		"internal/httpapi/harness_test.go": {2, "polls conditions until a deadline"},
+		"replica/controller/bench_test.go": {1, "paces writers in virtual time"},
+		"jepsen-lite/clients_faults_test.go": {
+			1, "an endpoint is silent for longer than the timeout of a client in another process",
+		},
 	}
 }
 
@@ -70,7 +80,7 @@ func allowedSleeps() map[string]allowedSleep {
 // time is virtual, and sleeping takes none.
 func checkSleeps(all []source) (violations []string) {
 	for _, s := range all {
-		if !s.isTest() && !within(s.directory(), "jepsen-lite") || hasVirtualTime(s) {
+		if (!s.isTest() && !within(s.directory(), "jepsen-lite")) || hasVirtualTime(s) {
 			continue
 		}
 		allowed := allowedSleeps()[s.name].times
@@ -82,20 +92,23 @@ func checkSleeps(all []source) (violations []string) {
 			}
 			if sleeps(n, timeName) && !limits[n] {
 				if allowed--; allowed < 0 {
-					violations = append(violations, s.violation(n, "time.Sleep in a test: wait for the condition, or list it in allowedSleeps() with the reason"))
+					violations = append(violations, s.violation(n,
+						"time.Sleep in a test: wait for the condition, or list it in allowedSleeps() with the reason"))
 				}
 			}
 			return true
 		})
 		if allowed > 0 {
-			violations = append(violations, fmt.Sprintf("%s sleeps less often than allowedSleeps() says: shorten the list", s.name))
+			violations = append(violations,
+				fmt.Sprintf("%s sleeps less often than allowedSleeps() says: shorten the list", s.name))
 		}
 	}
 	return violations
 }
 
 func hasVirtualTime(s source) bool {
-	return strings.Contains(strings.Join(s.text, ""), "inVirtualTime(") || s.imports()["testing/synctest"] != "" || s.imports()[module+"/internal/testkit/memnet"] != ""
+	return strings.Contains(strings.Join(s.text, ""), "inVirtualTime(") || s.imports()["testing/synctest"] != "" ||
+		s.imports()[module+"/internal/testkit/memnet"] != ""
 }
 
 // sleeps reports whether n is time.Sleep or the statement <-time.After(d), which is the same.
@@ -133,16 +146,46 @@ func TestTestsDoNotSleep(t *testing.T) {
 
 func TestSleepIsReported(t *testing.T) {
 	checkSnippets(t, checkSleeps, map[string]snippet{
-		"sleep":      {"internal/node/a_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
-		"renamed":    {"internal/node/a_test.go", `package node; import clock "time"; func f() { clock.Sleep(1) }`, "time.Sleep in a test"},
-		"as a value": {"internal/node/a_test.go", `package node; import "time"; var pause = time.Sleep`, "time.Sleep in a test"},
-		"harness":    {"jepsen-lite/internal/cluster/a.go", `package cluster; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
-		"once more":  {"internal/node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1); time.Sleep(2) }`, "time.Sleep in a test"},
+		"sleep": {
+			"internal/node/a_test.go",
+			`package node; import "time"; func f() { time.Sleep(1) }`,
+			"time.Sleep in a test",
+		},
+		"renamed": {
+			"internal/node/a_test.go",
+			`package node; import clock "time"; func f() { clock.Sleep(1) }`,
+			"time.Sleep in a test",
+		},
+		"as a value": {
+			"internal/node/a_test.go", `package node; import "time"; var pause = time.Sleep`, "time.Sleep in a test",
+		},
+		"harness": {
+			"jepsen-lite/internal/cluster/a.go",
+			`package cluster; import "time"; func f() { time.Sleep(1) }`,
+			"time.Sleep in a test",
+		},
+		"once more": {
+			"internal/node/dev_test.go",
+			`package node; import "time"; func f() { time.Sleep(1); time.Sleep(2) }`,
+			"time.Sleep in a test",
+		},
 		"not needed": {"internal/node/dev_test.go", `package node`, "shorten the list"},
 		"listed":     {"internal/node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},
-		"timer":      {"internal/node/a_test.go", `package node; import "time"; func f() { <-time.After(1) }`, "time.Sleep in a test"},
-		"time limit": {"internal/node/a_test.go", `package node; import "time"; func f(c chan int) { select { case <-c: case <-time.After(1): } }`, ""},
-		"synctest":   {"internal/node/a_test.go", `package node; import ("time"; _ "testing/synctest"); func f() { time.Sleep(1) }`, ""},
+		"timer": {
+			"internal/node/a_test.go",
+			`package node; import "time"; func f() { <-time.After(1) }`,
+			"time.Sleep in a test",
+		},
+		"time limit": {
+			"internal/node/a_test.go",
+			`package node; import "time"; func f(c chan int) { select { case <-c: case <-time.After(1): } }`,
+			"",
+		},
+		"synctest": {
+			"internal/node/a_test.go",
+			`package node; import ("time"; _ "testing/synctest"); func f() { time.Sleep(1) }`,
+			"",
+		},
 		"production": {"internal/node/a.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},
 	})
 }
@@ -162,14 +205,17 @@ func checkGoMod(mod string) (violations []string) {
 		violations = append(violations, "go.mod does not pin the toolchain: toolchain "+toolchain)
 	}
 	if !has("tool honnef.co/go/tools/cmd/staticcheck") {
-		violations = append(violations, "go.mod does not pin staticcheck: go get -tool honnef.co/go/tools/cmd/staticcheck")
+		violations = append(violations,
+			"go.mod does not pin staticcheck: go get -tool honnef.co/go/tools/cmd/staticcheck")
 	}
 	if strings.Contains(strings.Replace(mod, module+"/client => ./client", "", 1), "=>") {
-		violations = append(violations, "go.mod replaces a module other than the client: users would get other code than we test")
+		violations = append(violations,
+			"go.mod replaces a module other than the client: users would get other code than we test")
 	}
 	bbolt := regexp.MustCompile(`go\.etcd\.io/bbolt v1\.(\d+)\.(\d+)`).FindStringSubmatch(mod)
-	if bbolt == nil || len(bbolt[1]) == 1 && bbolt[1]+"."+bbolt[2] < "4.3" {
-		violations = append(violations, "go.mod must require bbolt v1.4.3 or later: what raft-boltdb asks for has known defects")
+	if bbolt == nil || (len(bbolt[1]) == 1 && bbolt[1]+"."+bbolt[2] < "4.3") {
+		violations = append(violations,
+			"go.mod must require bbolt v1.4.3 or later: what raft-boltdb asks for has known defects")
 	}
 	return violations
 }
@@ -188,7 +234,8 @@ func TestGoModPinsVersions(t *testing.T) {
 }
 
 func TestMissingPinsAreReported(t *testing.T) {
-	const good = "module x\n\ntoolchain go1.26.8\n\nrequire go.etcd.io/bbolt v1.5.0\n\ntool honnef.co/go/tools/cmd/staticcheck\n"
+	const good = "module x\n\ntoolchain go1.26.8\n\nrequire go.etcd.io/bbolt v1.5.0\n\n" +
+		"tool honnef.co/go/tools/cmd/staticcheck\n"
 	if got := checkGoMod(good); len(got) > 0 {
 		t.Errorf("a correct go.mod is reported: %q", got)
 	}

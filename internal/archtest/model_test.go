@@ -29,7 +29,9 @@ func parseDirectory(t *testing.T, set *token.FileSet, directory string) (files [
 	if err != nil || len(names) == 0 {
 		t.Fatalf("%s has no files: %v", directory, err)
 	}
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+	for _, name := range slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasSuffix(name, "_test.go")
+	}) {
 		file, err := parser.ParseFile(set, name, nil, 0)
 		if err != nil {
 			t.Fatal(err)

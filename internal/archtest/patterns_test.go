@@ -27,12 +27,14 @@ func TestPatternsMatchTests(t *testing.T) {
 }
 
 func TestPatternOfARenamedTestIsReported(t *testing.T) {
-	patterns := testPatterns(`go test -skip '^Test(Old|New)$' . && go test -run "^TestMain\$$/^(case)$" .; go test -run '^$' -bench .`)
+	patterns := testPatterns(
+		`go test -skip '^Test(Old|New)$' . && go test -run "^TestMain\$$/^(case)$" .; go test -run '^$' -bench .`)
 	want := []string{"^TestOld$", "^TestNew$", "^TestMain$"}
 	if strings.Join(patterns, " ") != strings.Join(want, " ") {
 		t.Fatalf("%q, want %q", patterns, want)
 	}
-	if names := []string{"TestNew", "TestMain"}; matchesAny(t, patterns[0], names) || !matchesAny(t, patterns[1], names) {
+	names := []string{"TestNew", "TestMain"}
+	if matchesAny(t, patterns[0], names) || !matchesAny(t, patterns[1], names) {
 		t.Error("the pattern of a missing test matches, or that of a present one does not")
 	}
 }
@@ -42,7 +44,8 @@ func TestPatternOfARenamedTestIsReported(t *testing.T) {
 func testPatterns(text string) (patterns []string) {
 	text = strings.ReplaceAll(text, `\$$`, "$") // make and the shell unescape it
 	text = strings.ReplaceAll(text, "$$", "$")
-	for _, m := range regexp.MustCompile(`-(?:run|skip)[ =](?:'([^']+)'|"([^"]+)"|([^ '"]+))`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`-(?:run|skip)[ =](?:'([^']+)'|"([^"]+)"|([^ '"]+))`).
+		FindAllStringSubmatch(text, -1) {
 		pattern, _, _ := strings.Cut(m[1]+m[2]+m[3], "/")
 		if pattern == "^$" || regexp.MustCompile(`\$[(\w]`).MatchString(pattern) {
 			continue

@@ -23,8 +23,7 @@ const (
 
 // source is one parsed Go file of this module.
 type source struct {
-	name  string // relative to the root, with slashes
-	lines int
+	name  string   // relative to the root, with slashes
 	text  []string // its lines
 	files *token.FileSet
 	tree  *ast.File
@@ -35,6 +34,9 @@ func (s source) isTest() bool      { return strings.HasSuffix(s.name, "_test.go"
 
 // line returns a line of the file; the first is 1.
 func (s source) line(number int) string { return s.text[number-1] }
+
+// lineOf returns the number of the line that has a position.
+func (s source) lineOf(p token.Pos) int { return s.files.Position(p).Line }
 
 // violation gives the position of n; what says what is wrong and what to do instead.
 func (s source) violation(n ast.Node, what string) string {
@@ -71,7 +73,12 @@ func lastElement(p string) string {
 func parse(name string, content []byte) (source, error) {
 	files := token.NewFileSet()
 	tree, err := parser.ParseFile(files, name, content, parser.ParseComments)
-	return source{name: name, lines: strings.Count(string(content), "\n"), text: strings.Split(string(content), "\n"), files: files, tree: tree}, err
+	return source{
+		name:  name,
+		text:  strings.Split(string(content), "\n"),
+		files: files,
+		tree:  tree,
+	}, err
 }
 
 // parseRepository parses all Go files of the root module and the client module, except those in

@@ -12,11 +12,13 @@ import (
 // with the reason why it may be one. That nobody writes to them is checked too.
 func readOnlyTables() map[string]string {
 	return map[string]string{
-		"internal/network.keepAlive":                  "a struct constant: Go has none",
-		"internal/httpserver.started":                 "a moment that times are counted from, and that never changes",
-		"client/wire.batchFields":                     "the names of a batch line's fields, looked through for each line",
-		"client/wire.notPlain":                        "looked up for each byte of a batch",
-		"client/wire.Codes":                           "the table of problem codes, shared by server, client and checker",
+		"internal/network.keepAlive":  "a struct constant: Go has none",
+		"internal/httpserver.started": "a moment that times are counted from, and that never changes",
+		"client/wire.batchFields": "the names of a batch line's fields, " +
+			"looked through for each line",
+		"client/wire.notPlain": "looked up for each byte of a batch",
+		"client/wire.Codes": "the table of problem codes, shared by server, " +
+			"client and checker",
 		"internal/console.files":                      "embedded files",
 		"client/wire.openAPI":                         "the embedded OpenAPI file",
 		"internal/httpapi.octetStream":                "a header value that many replies share",
@@ -108,7 +110,8 @@ func checkSharedState(all []source) (violations []string) {
 			readOnly[v.name()] = true
 			continue
 		}
-		violations = append(violations, v.source.violation(v.ident, fmt.Sprintf("package variable %s: keep state in a struct; a table that is never written goes into readOnlyTables() with its reason", v.ident.Name)))
+		violations = append(violations, v.source.violation(v.ident, fmt.Sprintf("package variable %s: keep state in "+
+			"a struct; a table that is never written goes into readOnlyTables() with its reason", v.ident.Name)))
 	}
 	for _, s := range all {
 		if !s.isTest() {
@@ -149,7 +152,8 @@ func writes(s source, readOnly map[string]bool) (violations []string) {
 				check(n, n.X)
 			}
 		case *ast.CallExpr:
-			if f, ok := n.Fun.(*ast.Ident); ok && slices.Contains([]string{"delete", "clear"}, f.Name) && len(n.Args) > 0 {
+			f, ok := n.Fun.(*ast.Ident)
+			if ok && slices.Contains([]string{"delete", "clear"}, f.Name) && len(n.Args) > 0 {
 				check(n, n.Args[0])
 			}
 		}
@@ -198,22 +202,58 @@ func TestReadOnlyTablesAreInUse(t *testing.T) {
 
 func TestSharedStateIsReported(t *testing.T) {
 	checkSnippets(t, checkSharedState, map[string]snippet{
-		"counter":         {"internal/node/a.go", `package node; var count int`, "package variable count"},
-		"map":             {"internal/node/a.go", `package node; var cache = map[string]int{}`, "package variable cache"},
-		"mutex in group":  {"internal/node/a.go", "package node\nimport \"sync\"\nvar (\n\tmu sync.Mutex\n)", "a.go:4: package variable mu"},
-		"second of two":   {"internal/node/a.go", `package node; import "errors"; var errA, state = errors.New("a"), 1`, "package variable state"},
-		"sentinel":        {"internal/node/a.go", `package node; import "errors"; var errA = errors.New("a")`, ""},
-		"expression":      {"internal/node/a.go", `package node; import "regexp"; var word = regexp.MustCompile("a")`, ""},
-		"assertion":       {"internal/node/a.go", `package node; var _ error = (*e)(nil); type e struct{ error }`, ""},
-		"listed":          {"client/wire/a.go", `package wire; var Codes = map[string]int{}`, ""},
-		"listed, written": {"client/wire/a.go", `package wire; var Codes = map[string]int{}; func f() { Codes["a"] = 1 }`, "Codes is written to"},
-		"listed, deleted": {"client/wire/a.go", `package wire; var Codes = map[string]int{}; func f() { delete(Codes, "a") }`, "Codes is written to"},
-		"field written":   {"internal/network/a.go", `package network; var keepAlive struct{ A int }; func f() { keepAlive.A++ }`, "keepAlive is written to"},
-		"pointer taken":   {"internal/network/a.go", `package network; var keepAlive struct{ A int }; func f() { g(&keepAlive) }; func g(any) {}`, "keepAlive is written to"},
-		"sentinel moved":  {"internal/node/a.go", `package node; import "errors"; var errA = errors.New("a"); func f() { errA = nil }`, "errA is written to"},
-		"local":           {"internal/node/a.go", `package node; func f() { var n int; n++ }`, ""},
-		"shadowed":        {"client/wire/a.go", `package wire; var Codes = map[string]int{}; func f(Codes map[string]int) { Codes["a"] = 1 }`, ""},
-		"shadowed by var": {"client/wire/a.go", `package wire; var Codes = map[string]int{}; func f() { var Codes map[string]int; Codes["a"] = 1 }`, ""},
-		"tests":           {"internal/node/a_test.go", `package node; var update bool`, ""},
+		"counter": {"internal/node/a.go", `package node; var count int`, "package variable count"},
+		"map":     {"internal/node/a.go", `package node; var cache = map[string]int{}`, "package variable cache"},
+		"mutex in group": {
+			"internal/node/a.go",
+			"package node\nimport \"sync\"\nvar (\n\tmu sync.Mutex\n)",
+			"a.go:4: package variable mu",
+		},
+		"second of two": {
+			"internal/node/a.go",
+			`package node; import "errors"; var errA, state = errors.New("a"), 1`,
+			"package variable state",
+		},
+		"sentinel":   {"internal/node/a.go", `package node; import "errors"; var errA = errors.New("a")`, ""},
+		"expression": {"internal/node/a.go", `package node; import "regexp"; var word = regexp.MustCompile("a")`, ""},
+		"assertion":  {"internal/node/a.go", `package node; var _ error = (*e)(nil); type e struct{ error }`, ""},
+		"listed":     {"client/wire/a.go", `package wire; var Codes = map[string]int{}`, ""},
+		"listed, written": {
+			"client/wire/a.go",
+			`package wire; var Codes = map[string]int{}; func f() { Codes["a"] = 1 }`,
+			"Codes is written to",
+		},
+		"listed, deleted": {
+			"client/wire/a.go",
+			`package wire; var Codes = map[string]int{}; func f() { delete(Codes, "a") }`,
+			"Codes is written to",
+		},
+		"field written": {
+			"internal/network/a.go",
+			`package network; var keepAlive struct{ A int }; func f() { keepAlive.A++ }`,
+			"keepAlive is written to",
+		},
+		"pointer taken": {
+			"internal/network/a.go",
+			`package network; var keepAlive struct{ A int }; func f() { g(&keepAlive) }; func g(any) {}`,
+			"keepAlive is written to",
+		},
+		"sentinel moved": {
+			"internal/node/a.go",
+			`package node; import "errors"; var errA = errors.New("a"); func f() { errA = nil }`,
+			"errA is written to",
+		},
+		"local": {"internal/node/a.go", `package node; func f() { var n int; n++ }`, ""},
+		"shadowed": {
+			"client/wire/a.go",
+			`package wire; var Codes = map[string]int{}; func f(Codes map[string]int) { Codes["a"] = 1 }`,
+			"",
+		},
+		"shadowed by var": {
+			"client/wire/a.go",
+			`package wire; var Codes = map[string]int{}; func f() { var Codes map[string]int; Codes["a"] = 1 }`,
+			"",
+		},
+		"tests": {"internal/node/a_test.go", `package node; var update bool`, ""},
 	})
 }

@@ -73,7 +73,11 @@ func TestTemporaryFilesAreKnownByName(t *testing.T) {
 		t.Fatal(during, err)
 	}
 	for name, want := range map[string]bool{
-		during[0].Name(): true, "state.json": false, "state.json..tmp": false, "state.json.old.tmp": false, "other.json.123.tmp": false,
+		during[0].Name():     true,
+		"state.json":         false,
+		"state.json..tmp":    false,
+		"state.json.old.tmp": false,
+		"other.json.123.tmp": false,
 	} {
 		if IsTemporary(name, filepath.Join(directory, "state.json")) != want {
 			t.Errorf("%s: want %v", name, want)

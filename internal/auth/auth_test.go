@@ -71,10 +71,17 @@ type fixture struct {
 // withFixture runs a test in virtual time.
 func withFixture(t *testing.T, cfg Config, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t, cluster: &fakeStore{changed: make(chan struct{})}, admin: bearer(access.NewSecret().AdminToken())}
+		f := &fixture{
+			t:       t,
+			cluster: &fakeStore{changed: make(chan struct{})},
+			admin:   bearer(access.NewSecret().AdminToken()),
+		}
 		cfg.AdminTokens = []string{f.admin.Token}
 		f.Authorizer = New(cfg, f.cluster, slog.New(slog.DiscardHandler))
-		created, err := f.CreateToken(f.as(f.admin), wire.CreateToken{Name: "app", Permissions: wire.Permissions{Read: []string{"r:"}, Write: []string{"w:"}}})
+		created, err := f.CreateToken(f.as(f.admin), wire.CreateToken{
+			Name:        "app",
+			Permissions: wire.Permissions{Read: []string{"r:"}, Write: []string{"w:"}},
+		})
 		f.want(err, "")
 		f.app = bearer(created.Secret)
 		f.wantOf(f.app, wire.CodeNotReady) // the stored tokens may be old
@@ -95,7 +102,7 @@ func (f *fixture) as(sent Credentials) context.Context {
 
 func (f *fixture) want(err error, code wire.Code) {
 	f.t.Helper()
-	if (err == nil) != (code == "") || err != nil && wire.AsError(err).Code != code {
+	if (err == nil) != (code == "") || (err != nil && wire.AsError(err).Code != code) {
 		f.t.Errorf("got %v, want %q", err, code)
 	}
 }
@@ -173,7 +180,10 @@ func TestReadersCannotMakeWritesWait(t *testing.T) {
 			if err != nil || inner.mayWait != test.mayHold {
 				t.Errorf("%s: a snapshot listing may hold writes: %t (%v)", name, inner.mayWait, err)
 			}
-			_, err = service.Transact(ctx, &kv.Transaction{Then: []kv.Request{get("w:0")}, Else: []kv.Request{get(test.key)}})
+			_, err = service.Transact(ctx, &kv.Transaction{
+				Then: []kv.Request{get("w:0")},
+				Else: []kv.Request{get(test.key)},
+			})
 			if err != nil || inner.mayWait != test.mayLock {
 				t.Errorf("%s: a transaction of gets may lock: %t (%v)", name, inner.mayWait, err)
 			}

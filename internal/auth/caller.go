@@ -78,17 +78,20 @@ func (a *Authorizer) ownerOfToken(token string) (*Caller, error) {
 				return holderOfSecret(), nil
 			}
 		}
-		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is derived from another secret than that of this cluster")
+		return nil, wire.Errorf(wire.CodeUnauthorized,
+			"the token is derived from another secret than that of this cluster")
 	}
 	if err := a.freshness.check(); err != nil {
 		return nil, err
 	}
 	who := a.callers()[access.TokenID(token)]
 	if who == nil && a.freshness.inMinority.Load() { // not 401, because a client would not retry that at another node
-		return nil, wire.Errorf(wire.CodeNotReady, "this node does not know the token, and is cut off from most other nodes, so it cannot tell whether the token was just created: ask another node")
+		return nil, wire.Errorf(wire.CodeNotReady, "this node does not know the token, and is cut off from most "+
+			"other nodes, so it cannot tell whether the token was just created: ask another node")
 	}
 	if who == nil || !access.Matches(token, who.hash) {
-		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or was revoked: 'kvorum token list' shows the existing tokens")
+		return nil, wire.Errorf(wire.CodeUnauthorized,
+			"the token is unknown or was revoked: 'kvorum token list' shows the existing tokens")
 	}
 	return who, nil
 }

@@ -26,7 +26,8 @@ const (
 // trusted. It is also used to cancel streams. It is "not ready" rather than "unauthorized", because
 // the token may still be valid.
 func unconfirmedError() error {
-	return wire.Errorf(wire.CodeNotReady, "this node cannot reach the leader of shard 0, so it refuses tokens (--strict-revocation): ask another node")
+	return wire.Errorf(wire.CodeNotReady,
+		"this node cannot reach the leader of shard 0, so it refuses tokens (--strict-revocation): ask another node")
 }
 
 // freshness keeps the local copy of the tokens up to date, and decides whether that copy is recent
@@ -53,14 +54,16 @@ func (f *freshness) check() error {
 	case f.strict && (confirmed == nil || time.Since(*confirmed) > maxUnconfirmed):
 		return unconfirmedError()
 	case confirmed == nil && !f.compared.Load():
-		return wire.Errorf(wire.CodeNotReady, "this node has just started, and has not asked the others yet which tokens were revoked")
+		return wire.Errorf(wire.CodeNotReady,
+			"this node has just started, and has not asked the others yet which tokens were revoked")
 	}
 	return nil
 }
 
 func (f *freshness) confirmLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed, pause := f.store.Changed(), confirmRetry // after a failure, retry early if the table changes: shard 0 may have a leader again
+		// after a failure, retry early if the table changes: shard 0 may have a leader again
+		changed, pause := f.store.Changed(), confirmRetry
 		if f.confirm(ctx) {
 			changed, pause = nil, confirmInterval
 		} else if _, version := f.store.Tokens(); version > 0 {

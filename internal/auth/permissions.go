@@ -73,7 +73,8 @@ func (a *Authorizer) CheckTokenInURL(ctx context.Context, parameter string) erro
 		if !c.Permissions.Admin && len(c.Permissions.Write) == 0 {
 			return nil
 		}
-		return wire.Errorf(wire.CodeForbidden, "%s takes only tokens that cannot write, because proxies log URLs: create one with 'kvorum token create NAME --read PREFIX'", parameter)
+		return wire.Errorf(wire.CodeForbidden, "%s takes only tokens that cannot write, because proxies log URLs: "+
+			"create one with 'kvorum token create NAME --read PREFIX'", parameter)
 	})
 }
 
@@ -162,7 +163,8 @@ func keysWith(prefix []byte) string {
 
 func (c *Caller) refusal(what string) error {
 	if c.Name == "" {
-		return wire.Errorf(wire.CodeUnauthorized, "clients without a token may not %s: send one as 'Authorization: Bearer TOKEN', or as the password of basic authentication (curl -u :TOKEN)", what)
+		return wire.Errorf(wire.CodeUnauthorized, "clients without a token may not %s: send one as 'Authorization: "+
+			"Bearer TOKEN', or as the password of basic authentication (curl -u :TOKEN)", what)
 	}
 	return wire.Errorf(wire.CodeForbidden, "the token %s may not %s", kv.Quote(c.Name), what)
 }

@@ -50,11 +50,13 @@ func ValidateToken(request wire.CreateToken) error {
 	case request.Name == "" || len(request.Name) > maxTokenName:
 		return wire.Invalid("name is missing or too long: say in 1 to %d bytes whom the token is for", maxTokenName)
 	case request.None():
-		return wire.Invalid(`the token has no permissions: give prefixes of keys in read or write ("" for all keys), or admin`)
+		return wire.Invalid(
+			`the token has no permissions: give prefixes of keys in read or write ("" for all keys), or admin`)
 	}
 	for _, prefix := range slices.Concat(request.Read, request.Write) {
 		if len(prefix) > wire.MaxKeyBytes {
-			return wire.Errorf(wire.CodeKeyTooLong, "a prefix has %d bytes: keys have at most %d", len(prefix), wire.MaxKeyBytes)
+			return wire.Errorf(wire.CodeKeyTooLong, "a prefix has %d bytes: keys have at most %d",
+				len(prefix), wire.MaxKeyBytes)
 		}
 	}
 	return nil
@@ -63,13 +65,20 @@ func ValidateToken(request wire.CreateToken) error {
 // tokenFor builds the token that a request asks for. If the request has an ID and a hash from a
 // backup, it returns that token. Otherwise it generates a new token, and also returns its secret.
 func (a *Authorizer) tokenFor(request wire.CreateToken) (token wire.Token, secret string, err error) {
-	token = wire.Token{Name: request.Name, Permissions: request.Permissions, ID: request.ID, Hash: request.Hash, Created: request.Created}
+	token = wire.Token{
+		Name:        request.Name,
+		Permissions: request.Permissions,
+		ID:          request.ID,
+		Hash:        request.Hash,
+		Created:     request.Created,
+	}
 	switch other := a.callers()[request.ID]; {
 	case request.ID == "" && request.Hash == "" && request.Created == 0:
 		token.ID, secret = access.NewToken()
 		token.Hash, token.Created = access.HashToken(secret), uint64(time.Now().Unix())
 	case !access.IsStoredToken(request.ID, request.Hash):
-		err = wire.Invalid("id, hash and created are only for restoring a token: give them exactly as they are in the backup, or leave them out")
+		err = wire.Invalid("id, hash and created are only for restoring a token: give them exactly as they are in " +
+			"the backup, or leave them out")
 	case other != nil && (other.Name != request.Name || other.hash != request.Hash):
 		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", kv.Quote(other.Name))
 	}
@@ -90,5 +99,6 @@ func (a *Authorizer) RevokeToken(ctx context.Context, name string) (wire.Token, 
 	for _, t := range tokens[:min(10, len(tokens))] {
 		names = append(names, t.Name)
 	}
-	return wire.Token{}, wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s", kv.Quote(name), strings.Join(names, ", "))
+	return wire.Token{}, wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s",
+		kv.Quote(name), strings.Join(names, ", "))
 }

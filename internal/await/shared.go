@@ -26,7 +26,9 @@ type question[T any] struct {
 // recent one. fetch reports whether its answer is complete, and a complete answer is cached for
 // freshFor. abandoned is true if this request waited for another request's fetch, and either ctx
 // ended first or that fetch was incomplete.
-func (s *Shared[T]) Get(ctx context.Context, freshFor time.Duration, fetch func() (answer T, complete bool)) (answer T, abandoned bool) {
+func (s *Shared[T]) Get(
+	ctx context.Context, freshFor time.Duration, fetch func() (answer T, complete bool),
+) (answer T, abandoned bool) {
 	s.mu.Lock()
 	q := s.latest
 	if q == nil || q.expired() {

@@ -62,7 +62,8 @@ func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, er
 	}
 	var views dumpViews
 	err = collect.Retry(ctx, func(attempt int) error {
-		scope.routing, scope.acceptsUnfinished = c.Directory.Routing(), scope.isPartial() && attempt > collect.MaxAttempts/2
+		scope.routing, scope.acceptsUnfinished = c.Directory.Routing(), scope.isPartial() &&
+			attempt > collect.MaxAttempts/2
 		views = dumpViews{reader: c, scope: scope}
 		held := collect.HoldWrites(ctx, c.Shards, scope.shards(), false)
 		defer held.Release()
@@ -75,7 +76,8 @@ func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, er
 }
 
 func errWritten() error {
-	return wire.Errorf(wire.CodeBackupDisturbed, "something was written at each attempt to read all shards at one moment: try again, if possible when there are fewer writes")
+	return wire.Errorf(wire.CodeBackupDisturbed, "something was written at each attempt to read all shards at one "+
+		"moment: try again, if possible when there are fewer writes")
 }
 
 // dumpViews implements collect.Views.

@@ -126,7 +126,8 @@ func testBackupIsOfOneMoment(t *testing.T) {
 	}
 	a, _ := r.Next()
 	b, _ := r.Next()
-	if _, err := r.Next(); err != io.EOF || string(a.Value) != "2" || string(b.Value) != "2" || r.Header.HighestRevision != 2 || r.Header.Cluster != "fake" {
+	if _, err := r.Next(); err != io.EOF || string(a.Value) != "2" || string(b.Value) != "2" ||
+		r.Header.HighestRevision != 2 || r.Header.Cluster != "fake" {
 		t.Errorf("a=%s, b=%s, then %v; %+v", a.Value, b.Value, err, r.Header)
 	}
 }
@@ -136,7 +137,9 @@ func TestBackupGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, one := newCoordinator()
 		one.afterDump = func() { one.summary.Index++ }
-		if _, err := c.Open(t.Context(), false); err == nil || wire.AsError(err).Code != wire.CodeBackupDisturbed || one.opened < 3 || one.closed != one.opened {
+		_, err := c.Open(t.Context(), false)
+		if err == nil || wire.AsError(err).Code != wire.CodeBackupDisturbed || one.opened < 3 ||
+			one.closed != one.opened {
 			t.Errorf("%v after %d dumps, of which %d were closed", err, one.opened, one.closed)
 		}
 	})
@@ -166,7 +169,8 @@ func TestRefusedRestoreIsUnknownIfAShardWasPrepared(t *testing.T) {
 		c, zero, one := newCoordinator()
 		zero.summary.InUse, zero.summary.HighestRevision, one.summary.InUse = true, revision, true
 		one.prepare = func() error { return wire.Errorf(wire.CodeConflict, "shard 1 is not empty") }
-		if err := c.PrepareRestore(t.Context(), 1000); err == nil || wire.AsError(err).Outcome() != want || !strings.Contains(err.Error(), "shard 1 is not empty") {
+		err := c.PrepareRestore(t.Context(), 1000)
+		if err == nil || wire.AsError(err).Outcome() != want || !strings.Contains(err.Error(), "shard 1 is not empty") {
 			t.Errorf("at revision %d: %v, want the outcome %s", revision, err, want)
 		}
 	}

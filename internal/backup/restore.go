@@ -15,7 +15,9 @@ import (
 // and with wire.CodeUnknownOutcome if only some shards may be prepared.
 func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Revision) error {
 	if baseRevision == 0 || baseRevision > wire.MaxBaseRevision {
-		return wire.Invalid("base_revision is missing, or above %d: give one that is far above all revisions in the backup", uint64(wire.MaxBaseRevision))
+		return wire.Invalid(
+			"base_revision is missing, or above %d: give one that is far above all revisions in the backup",
+			uint64(wire.MaxBaseRevision))
 	}
 	if len(c.Directory.Routing().Table.Slots) == 0 {
 		return kv.ErrNoTable
@@ -43,7 +45,8 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Rev
 		return after.hasAllKeys, err
 	})
 	if err != nil && changed {
-		return wire.Errorf(wire.CodeUnknownOutcome, "only some shards may be prepared, which raises their revisions: %s", wire.AsError(err).Detail)
+		return wire.Errorf(wire.CodeUnknownOutcome,
+			"only some shards may be prepared, which raises their revisions: %s", wire.AsError(err).Detail)
 	}
 	return err
 }
@@ -58,7 +61,9 @@ type shardSurvey struct {
 }
 
 // surveyShards reads the state of each shard linearizably, and groups the shards by it.
-func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, baseRevision store.Revision) (survey shardSurvey, err error) {
+func (c *Coordinator) surveyShards(
+	ctx context.Context, shards []wire.Shard, baseRevision store.Revision,
+) (survey shardSurvey, err error) {
 	summaries := make([]kv.ShardSummary, len(shards))
 	err = await.All(shards, func(i int, shard wire.Shard) (err error) {
 		summaries[i], err = c.summary(ctx, shard)
@@ -84,7 +89,9 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, bas
 
 // prepareShards prepares the given shards for a restore. some reports whether any of them was, or
 // may have been, prepared.
-func (c *Coordinator) prepareShards(ctx context.Context, shards []wire.Shard, baseRevision store.Revision) (some bool, err error) {
+func (c *Coordinator) prepareShards(
+	ctx context.Context, shards []wire.Shard, baseRevision store.Revision,
+) (some bool, err error) {
 	prepared := make([]bool, len(shards))
 	err = await.All(shards, func(i int, shard wire.Shard) error {
 		err := kv.FinalError(c.Shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {

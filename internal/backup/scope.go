@@ -39,7 +39,8 @@ func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []wire
 		}
 	}
 	if len(unavailable) == len(shards) {
-		return nil, wire.Errorf(wire.CodeUnreachable, "no shard answers (%v): if their majorities are lost, stop the nodes and use 'kvorum recover'", err)
+		return nil, wire.Errorf(wire.CodeUnreachable,
+			"no shard answers (%v): if their majorities are lost, stop the nodes and use 'kvorum recover'", err)
 	}
 	return unavailable, nil
 }
@@ -47,7 +48,9 @@ func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []wire
 func (s backupScope) isPartial() bool { return len(s.leftOut) > 0 }
 
 func (s backupScope) shards() []wire.Shard {
-	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard wire.Shard) bool { return slices.Contains(s.leftOut, shard) })
+	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard wire.Shard) bool {
+		return slices.Contains(s.leftOut, shard)
+	})
 }
 
 // check returns an error if the views were opened in the middle of a split or transaction that can
@@ -64,8 +67,10 @@ func (s backupScope) check(dumps []dump) error {
 			}
 		}
 	}
-	if !store.CoversAllBuckets(buckets) || slices.ContainsFunc(loss.MissingShards, func(shard wire.Shard) bool { return !mayLack(shard) }) {
-		return wire.Errorf(wire.CodeBackupDisturbed, "a shard was splitting at each attempt to read all shards at one moment: try again")
+	if !store.CoversAllBuckets(buckets) ||
+		slices.ContainsFunc(loss.MissingShards, func(shard wire.Shard) bool { return !mayLack(shard) }) {
+		return wire.Errorf(wire.CodeBackupDisturbed,
+			"a shard was splitting at each attempt to read all shards at one moment: try again")
 	}
 	return nil
 }

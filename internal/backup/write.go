@@ -21,7 +21,12 @@ func (b *Backup) Close() { closeDumps(b.dumps) }
 // headerOf returns the archive header for the dumps. If shard 0 is not among them, the tokens are
 // taken from this node's copy of the slot table.
 func headerOf(table wire.Table, dumps []dump, withTokens bool) archive.Header {
-	header := archive.Header{Cluster: table.Cluster, ClusterID: table.ID, Time: time.Now().UTC().Truncate(time.Millisecond), SlotFunction: table.SlotFunction}
+	header := archive.Header{
+		Cluster:      table.Cluster,
+		ClusterID:    table.ID,
+		Time:         time.Now().UTC().Truncate(time.Millisecond),
+		SlotFunction: table.SlotFunction,
+	}
 	for _, d := range dumps {
 		header.Shards = append(header.Shards, archive.Shard{Shard: d.shard, Index: d.header.Index})
 		header.Keys += d.header.Keys
@@ -89,7 +94,8 @@ func (d *dump) problem(err error) *wire.Problem {
 	failure := kv.ReadError(err)
 	detail := failure.Detail
 	if failure.Code == wire.CodeOverloaded {
-		detail = "so much was written since the backup began that a node has no memory for the old values; take the backup when there are fewer writes, or write it to a faster destination"
+		detail = "so much was written since the backup began that a node has no memory for the old values; " +
+			"take the backup when there are fewer writes, or write it to a faster destination"
 	}
 	return wire.Errorf(failure.Code, "shard %d: %s", d.shard, detail).Problem()
 }

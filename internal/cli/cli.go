@@ -38,7 +38,9 @@ func Usagef(format string, args ...any) error { return UsageError{fmt.Errorf(for
 
 // NewParser makes the parser of a program. The grammar is a pointer to the struct that kong fills;
 // options come after those of this package and win over them.
-func NewParser(grammar any, name, description string, stdout, stderr io.Writer, options ...kong.Option) (*kong.Kong, error) {
+func NewParser(
+	grammar any, name, description string, stdout, stderr io.Writer, options ...kong.Option,
+) (*kong.Kong, error) {
 	return kong.New(grammar, append([]kong.Option{
 		kong.Name(name),
 		kong.Description(description),

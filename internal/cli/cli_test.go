@@ -31,7 +31,8 @@ func TestParseTellsHelpFromWrongUsage(t *testing.T) {
 		_, err = Parse(parser, strings.Fields(c.args))
 		_, exit := errors.AsType[ExitError](err)
 		_, usage := errors.AsType[UsageError](err)
-		if exit != c.exit || usage != c.usage || !strings.Contains(out.String(), c.printed) || usage && !strings.Contains(err.Error(), c.err) {
+		if exit != c.exit || usage != c.usage || !strings.Contains(out.String(), c.printed) ||
+			(usage && !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%s: %T %v, printed %q", c.args, err, err, out.String())
 		}
 	}
@@ -46,7 +47,11 @@ func TestReportGivesExitCodeAndAdvice(t *testing.T) {
 		{nil, 0, ""},
 		{fmt.Errorf("wrapped: %w", ExitError{3}), 3, ""},
 		{errors.New("no disk"), ExitUsage, "counter: no disk\n"},
-		{Usagef("--count %d is negative", -1), ExitUsage, "counter: --count -1 is negative\nTry 'counter add --help'.\n"},
+		{
+			Usagef("--count %d is negative", -1),
+			ExitUsage,
+			"counter: --count -1 is negative\nTry 'counter add --help'.\n",
+		},
 	} {
 		var out strings.Builder
 		if code := Report(&out, "counter", "counter add", c.err); code != c.code || out.String() != c.printed {

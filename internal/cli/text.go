@@ -24,13 +24,14 @@ func keepText() kong.Option {
 
 // readDays makes a parser read durations as the API does, which also takes 7d.
 func readDays() kong.Option {
-	return kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
-		token, err := ctx.Scan.PopValue("duration")
-		if err != nil {
+	return kong.TypeMapper(reflect.TypeFor[time.Duration](),
+		kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
+			token, err := ctx.Scan.PopValue("duration")
+			if err != nil {
+				return err
+			}
+			d, err := wire.ParseDuration(token.String())
+			target.SetInt(int64(d))
 			return err
-		}
-		d, err := wire.ParseDuration(token.String())
-		target.SetInt(int64(d))
-		return err
-	}))
+		}))
 }

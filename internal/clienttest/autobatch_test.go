@@ -24,17 +24,22 @@ func describeCalls(t *testing.T, c *client.Client, key string, deadline time.Tim
 	prepare()
 	note := func(result any, ttl time.Duration, r wire.Receipt, err error) {
 		if e, ok := errors.AsType[*client.Error](err); ok && e.Problem != nil {
-			result, r = fmt.Sprint(e.Operation, e.Key == key, e.Outcome, e.Code, e.Status, e.Detail, e.Problem.Revision, e.Problem.Request != ""), e.Receipt
+			result = fmt.Sprint(e.Operation, e.Key == key, e.Outcome, e.Code, e.Status, e.Detail, e.Problem.Revision,
+				e.Problem.Request != "")
+			r = e.Receipt
 		} else if err != nil {
 			t.Error(err)
 		}
-		told = append(told, fmt.Sprintln(result, ttl.Round(time.Hour), r.Node, r.Shard, r.Epoch, r.Term > 0, r.Index > 0, r.Consistency))
+		told = append(told,
+			fmt.Sprintln(result, ttl.Round(time.Hour), r.Node, r.Shard, r.Epoch, r.Term > 0, r.Index > 0,
+				r.Consistency))
 		prepare()
 	}
 	write := func(w client.Written, err error) {
 		note(fmt.Sprint(w.Revision, w.Created, w.Replayed, w.ExpiresAt), w.ExpiresIn, w.Receipt, err)
 		item, err := c.Get(ctx, key)
-		note(fmt.Sprintf("%.20q %d %t %d %v", item.Value, len(item.Value), item.Value == nil, item.Revision, item.ExpiresAt), item.ExpiresIn, item.Receipt, err)
+		note(fmt.Sprintf("%.20q %d %t %d %v", item.Value, len(item.Value), item.Value == nil, item.Revision,
+			item.ExpiresAt), item.ExpiresIn, item.Receipt, err)
 	}
 	increment := func(by int64) {
 		sum, w, err := c.Increment(ctx, key, by)

@@ -16,7 +16,8 @@ import (
 // MarshalJSON.
 func TestWriteToEqualsMarshalJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		value := []byte(strings.Repeat(rapid.StringN(1, 9, -1).Draw(t, "text"), rapid.IntRange(0, 3000).Draw(t, "times")))
+		value := []byte(strings.Repeat(rapid.StringN(1, 9, -1).Draw(t, "text"),
+			rapid.IntRange(0, 3000).Draw(t, "times")))
 		if rapid.Bool().Draw(t, "binary") {
 			value = append(value, 0xff)
 		}
@@ -26,10 +27,18 @@ func TestWriteToEqualsMarshalJSON(t *testing.T) {
 			t.Fatalf("wrote %d of %d bytes: %v", n, line.Len(), err)
 		}
 		var got wire.Entry
-		if err := json.Unmarshal(line.Bytes(), &got); err != nil || !reflect.DeepEqual(got, entry) || bytes.Count(line.Bytes(), []byte{'\n'}) != 1 {
+		err := json.Unmarshal(line.Bytes(), &got)
+		if err != nil || !reflect.DeepEqual(got, entry) || bytes.Count(line.Bytes(), []byte{'\n'}) != 1 {
 			t.Fatalf("%v: read %d bytes of value, want %d", err, len(got.Value), len(value))
 		}
-		result := wire.BatchResult{Index: 3, Status: 200, Outcome: wire.Applied, Revision: 7, Value: value, HasValue: true}
+		result := wire.BatchResult{
+			Index:    3,
+			Status:   200,
+			Outcome:  wire.Applied,
+			Revision: 7,
+			Value:    value,
+			HasValue: true,
+		}
 		line.Reset()
 		if _, err := result.WriteTo(&line); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,8 @@ import (
 )
 
 func TestKeysStayUnderThePrefix(t *testing.T) {
-	ctx, c := t.Context(), testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, AutoIdempotency: true})
+	ctx := t.Context()
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, AutoIdempotency: true})
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

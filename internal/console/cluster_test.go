@@ -23,7 +23,9 @@ func hasReplicasOn(nodes int) func(wire.PlacementPlan) bool {
 	return func(plan wire.PlacementPlan) bool {
 		return len(plan.Nodes) == nodes && len(plan.Blocked) == 0 &&
 			!slices.ContainsFunc(plan.Nodes, func(n wire.PlacementNode) bool { return n.Replicas == 0 }) &&
-			!slices.ContainsFunc(plan.Steps, func(s wire.PlacementStep) bool { return strings.Contains(s.Step, "replica") })
+			!slices.ContainsFunc(plan.Steps, func(s wire.PlacementStep) bool {
+				return strings.Contains(s.Step, "replica")
+			})
 	}
 }
 
@@ -90,7 +92,11 @@ func checkCopyJobs(t *testing.T, b *browsertest.Browser) {
 		delete plan.copies
 		return jobs
 	})()`)
-	for _, want := range []string{"Shard 0 is being copied to node n8", "1.0 KiB of 4.0 KiB of the snapshot sent", "1,200 log entries behind"} {
+	for _, want := range []string{
+		"Shard 0 is being copied to node n8",
+		"1.0 KiB of 4.0 KiB of the snapshot sent",
+		"1,200 log entries behind",
+	} {
 		if !strings.Contains(jobs, want) {
 			t.Errorf("the jobs do not say %q: %s", want, jobs)
 		}

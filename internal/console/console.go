@@ -18,7 +18,8 @@ var files embed.FS
 // SecurityPolicy is the Content-Security-Policy of all files. The page loads nothing from other
 // origins, cannot be put into a frame, and cannot turn text into HTML or code.
 const SecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; " +
+	"trusted-types 'none'"
 
 // File returns a file with its media type. The name "" stands for the page itself.
 func File(name string) (content []byte, contentType string, found bool) {

@@ -16,7 +16,8 @@ const pathSignIn = "/console/api/sign-in"
 func TestCookieAllowsLessThanItsToken(t *testing.T) {
 	t.Parallel()
 	c := startSecured(t)
-	set := c.send("POST", pathSignIn, "Authorization", "Bearer "+c.token("operator", wire.Permissions{Admin: true})).Cookies()
+	set := c.send("POST", pathSignIn, "Authorization",
+		"Bearer "+c.token("operator", wire.Permissions{Admin: true})).Cookies()
 	if len(set) != 1 || !set[0].HttpOnly || set[0].SameSite != http.SameSiteStrictMode || set[0].MaxAge != 1800 {
 		t.Fatalf("cookies: %v", set)
 	}
@@ -40,7 +41,8 @@ func TestCookieAllowsLessThanItsToken(t *testing.T) {
 			t.Errorf("%s %s with %v: %d, want %d", test.method, test.path, test.headers, got, test.want)
 		}
 	}
-	if policy := c.send("GET", "/console").Header.Get("Content-Security-Policy"); !strings.HasPrefix(policy, "default-src 'none'") {
+	policy := c.send("GET", "/console").Header.Get("Content-Security-Policy")
+	if !strings.HasPrefix(policy, "default-src 'none'") {
 		t.Errorf("the page has the policy %q", policy)
 	}
 }
@@ -50,8 +52,13 @@ func TestStreamsEndWithTheCookie(t *testing.T) {
 	c := startSecured(t)
 	token := c.Config.Security.Secrets[0].AdminToken()
 	name := c.send("POST", pathSignIn, "Authorization", "Bearer "+token).Cookies()[0].Name
-	cookie := name + "=" + access.NewCookieSigner([]string{token}).Sign(access.Cookie{Expires: time.Now().Add(6 * time.Second)})
-	for _, stream := range []*http.Response{c.send("GET", "/v1/watch?prefix=", "Cookie", cookie), c.send("GET", "/console/api/overview", "Cookie", cookie)} {
+	cookie := name + "=" + access.NewCookieSigner([]string{token}).Sign(access.Cookie{
+		Expires: time.Now().Add(6 * time.Second),
+	})
+	for _, stream := range []*http.Response{
+		c.send("GET", "/v1/watch?prefix=", "Cookie", cookie),
+		c.send("GET", "/console/api/overview", "Cookie", cookie),
+	} {
 		if _, err := io.ReadAll(stream.Body); err != nil || stream.StatusCode != 200 {
 			t.Errorf("%s: %s, %v", stream.Request.URL, stream.Status, err)
 		}
@@ -66,12 +73,13 @@ func TestURLTakesOnlyTokensThatReadAndOnlyForWatches(t *testing.T) {
 	c := startSecured(t)
 	reader := c.token("reader", wire.Permissions{Read: []string{"a"}})
 	for path, want := range map[string]int{
-		"/v1/watch?key=a&access_token=" + reader:                                                    http.StatusOK,
-		"/v1/watch?key=b&access_token=" + reader:                                                    http.StatusForbidden,
-		"/v1/watch?key=a&access_token=kvt_a_b":                                                      http.StatusUnauthorized,
-		"/v1/tokens?access_token=" + reader:                                                         http.StatusUnauthorized,
-		"/v1/watch?key=a&access_token=" + c.token("writer", wire.Permissions{Write: []string{"a"}}): http.StatusForbidden,
-		"/v1/watch?key=a&access_token=" + c.token("admin", wire.Permissions{Admin: true}):           http.StatusForbidden,
+		"/v1/watch?key=a&access_token=" + reader: http.StatusOK,
+		"/v1/watch?key=b&access_token=" + reader: http.StatusForbidden,
+		"/v1/watch?key=a&access_token=kvt_a_b":   http.StatusUnauthorized,
+		"/v1/tokens?access_token=" + reader:      http.StatusUnauthorized,
+		"/v1/watch?key=a&access_token=" +
+			c.token("writer", wire.Permissions{Write: []string{"a"}}): http.StatusForbidden,
+		"/v1/watch?key=a&access_token=" + c.token("admin", wire.Permissions{Admin: true}): http.StatusForbidden,
 	} {
 		if got := c.send(http.MethodGet, path, "Accept", wire.MediaTypeEvents).StatusCode; got != want {
 			t.Errorf("%s: status %d, want %d", path, got, want)

@@ -18,7 +18,10 @@ import (
 
 // keepWriting sends puts to a node, and those that fail to n1, until the test ends.
 func (c *cluster) keepWriting(name string, pause time.Duration) {
-	kv := testcluster.Connect(c.t, client.Config{Endpoints: []string{"http://" + c.Node(name).APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
+	kv := testcluster.Connect(c.t, client.Config{
+		Endpoints: []string{"http://" + c.Node(name).APIAddress()},
+		Retry:     client.RetryPolicy{MaxAttempts: 1},
+	})
 	var writer sync.WaitGroup
 	c.t.Cleanup(writer.Wait)
 	writer.Go(func() {
@@ -34,7 +37,8 @@ func (c *cluster) keepWriting(name string, pause time.Duration) {
 // waitLines waits until each graph has so many lines with so many points above zero.
 func waitLines(b *browsertest.Browser, lines, points int) {
 	b.Wait(fmt.Sprintf(`[...document.querySelectorAll('.graph')].filter(graph => [...graph.querySelectorAll('.line')]
-		.filter(line => line.getBBox && line.getAttribute('d').match(/ \d\d?\./g)?.length >= %d).length === %d).length === 3`, points, lines))
+		.filter(line => line.getBBox && line.getAttribute('d').match(/ \d\d?\./g)?.length >= %d).length === %d).length === 3`,
+		points, lines))
 }
 
 func TestGraphsGoOnWhenANodeStops(t *testing.T) {
@@ -83,5 +87,6 @@ func TestGraphsShowWhatARouterDidBeforeThePageWasOpened(t *testing.T) {
 	b.WaitTextIn(".legend", "this router")
 	waitLines(b, 1, 1)
 	b.Wait(`/at most \d\d\d?$/.test(document.querySelector('.graph svg').ariaLabel)`) // 1,000 in two seconds or more
-	b.WaitTextIn(".graph", "all nodes 0")                                             // the console itself does not count
+	// the console itself does not count
+	b.WaitTextIn(".graph", "all nodes 0")
 }

@@ -44,7 +44,10 @@ func startCluster(t *testing.T, config node.Config) *cluster {
 }
 
 func startSecured(t *testing.T) *cluster {
-	return startCluster(t, node.Config{ShardCount: 1, Security: node.Security{Secrets: []access.Secret{access.NewSecret()}}})
+	return startCluster(t, node.Config{
+		ShardCount: 1,
+		Security:   node.Security{Secrets: []access.Secret{access.NewSecret()}},
+	})
 }
 
 // stop stops a node gracefully.
@@ -70,7 +73,10 @@ func (c *cluster) token(name string, permissions wire.Permissions) string {
 	created, err := c.kv.CreateToken(c.t.Context(), name, permissions)
 	check(c.t, err)
 	// A node accepts tokens only when it knows which ones were revoked. The client retries.
-	_, err = testcluster.Connect(c.t, client.Config{Endpoints: []string{c.url}, Token: created.Secret}).Table(c.t.Context())
+	_, err = testcluster.Connect(c.t, client.Config{
+		Endpoints: []string{c.url},
+		Token:     created.Secret,
+	}).Table(c.t.Context())
 	check(c.t, err)
 	return created.Secret
 }
@@ -93,7 +99,11 @@ func (c *cluster) fill(t *testing.T, prefix string, keys, valueBytes int) {
 	t.Helper()
 	var puts []wire.BatchOperation
 	for i := range keys {
-		puts = append(puts, wire.BatchOperation{Op: "put", Key: fmt.Appendf(nil, "%s%05d%c", prefix, i, 'a'+i%26), Value: []byte(strings.Repeat("x", valueBytes))})
+		puts = append(puts, wire.BatchOperation{
+			Op:    "put",
+			Key:   fmt.Appendf(nil, "%s%05d%c", prefix, i, 'a'+i%26),
+			Value: []byte(strings.Repeat("x", valueBytes)),
+		})
 	}
 	_, err := c.kv.Batch(t.Context(), puts)
 	check(t, err)

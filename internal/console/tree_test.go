@@ -22,7 +22,8 @@ func toggleFolder(b *browsertest.Browser, name string) {
 }
 
 func waitRows(b *browsertest.Browser, names ...string) {
-	b.Wait(fmt.Sprintf(`[...document.querySelectorAll('.keys .key')].map(e => e.innerText).join() === %q`, strings.Join(names, ",")))
+	b.Wait(fmt.Sprintf(`[...document.querySelectorAll('.keys .key')].map(e => e.innerText).join() === %q`,
+		strings.Join(names, ",")))
 }
 
 func linksToKeys(t *testing.T, b *browsertest.Browser, c *cluster) {

@@ -37,7 +37,10 @@ func startOutageProxy(t *testing.T, c *cluster) *outageProxy {
 	check(t, err)
 	healthy := httputil.NewSingleHostReverseProxy(target)
 	healthy.ErrorLog = log.New(io.Discard, "", 0)
-	cutOff := node.NewStack(node.StackConfig{Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "demo"}}, API: httpapi.Config{AllowedHosts: c.Config.AllowedHosts}}).API
+	cutOff := node.NewStack(node.StackConfig{
+		Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "demo"}},
+		API:   httpapi.Config{AllowedHosts: c.Config.AllowedHosts},
+	}).API
 	p := &outageProxy{refused: make(chan struct{}, 1000)}
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		isWatch := wire.IsOfEventSource(req)
@@ -52,7 +55,11 @@ func startOutageProxy(t *testing.T, c *cluster) *outageProxy {
 			p.refused <- struct{}{}
 		}
 	}))
-	t.Cleanup(func() { p.Listener.Close(); p.CloseClientConnections(); p.Close() })
+	t.Cleanup(func() {
+		p.Listener.Close()
+		p.CloseClientConnections()
+		p.Close()
+	})
 	return p
 }
 
@@ -79,9 +86,14 @@ func TestWebApplicationWatchesInManyTabs(t *testing.T) {
 	b := browsertest.Start(t)
 	pages := httptest.NewServer(http.FileServer(http.Dir("../../examples/browser")))
 	t.Cleanup(pages.Close)
-	c := startCluster(t, node.Config{ShardCount: 1, AllowedHosts: []string{pages.Listener.Addr().String()}, Security: node.Security{Secrets: []access.Secret{access.NewSecret()}}})
+	c := startCluster(t, node.Config{
+		ShardCount:   1,
+		AllowedHosts: []string{pages.Listener.Addr().String()},
+		Security:     node.Security{Secrets: []access.Secret{access.NewSecret()}},
+	})
 	api := startOutageProxy(t, c)
-	reader, writer := c.token("reader", wire.Permissions{Read: []string{"user:"}}), c.token("writer", wire.Permissions{Write: []string{"user:"}})
+	reader := c.token("reader", wire.Permissions{Read: []string{"user:"}})
+	writer := c.token("writer", wire.Permissions{Write: []string{"user:"}})
 	tabs := []*browsertest.Browser{b}
 	for range 6 {
 		tabs = append(tabs, b.NewTab())
@@ -96,8 +108,10 @@ func TestWebApplicationWatchesInManyTabs(t *testing.T) {
 		tab.Open(pages.URL + "/#endpoint=" + api.URL + "&token=" + reader)
 		tab.WaitText("up to date")
 	}
-	put := fmt.Sprintf(`fetch('%s/v1/kv/user:a', {method: 'PUT', body: 'Zoë', headers: {Authorization: 'Bearer %s', 'If-None-Match': '*'}})`, api.URL, writer)
-	if outcome := browsertest.Eval[string](b, put+`.then(r => r.headers.get('Kvorum-Outcome'))`); outcome != string(wire.Applied) {
+	put := fmt.Sprintf(`fetch('%s/v1/kv/user:a', {method: 'PUT', body: 'Zoë', headers: {Authorization: 'Bearer %s', `+
+		`'If-None-Match': '*'}})`, api.URL, writer)
+	outcome := browsertest.Eval[string](b, put+`.then(r => r.headers.get('Kvorum-Outcome'))`)
+	if outcome != string(wire.Applied) {
 		t.Errorf("the page's write is %q", outcome)
 	}
 	allShow("user:a = Zoë")

@@ -21,7 +21,8 @@ func progressOf(c wire.ReplicaCopy) string {
 	case c.SnapshotBytes > 0:
 		// The percentage is rounded down, so 100 means that all is sent.
 		return fmt.Sprintf("%.1fMiB of %.1fMiB of the snapshot sent (%d %%)",
-			float64(c.SnapshotSentBytes)/mebibyte, float64(c.SnapshotBytes)/mebibyte, 100*c.SnapshotSentBytes/c.SnapshotBytes)
+			float64(c.SnapshotSentBytes)/mebibyte, float64(c.SnapshotBytes)/mebibyte,
+			100*c.SnapshotSentBytes/c.SnapshotBytes)
 	case c.EntriesBehind == nil:
 		return "the new replica does not answer"
 	case *c.EntriesBehind == 1:

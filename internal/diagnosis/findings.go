@@ -66,7 +66,9 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 			failedNodes[i].Remedies = nil
 		}
 	}
-	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table), ofLeaderZone(status.Table), ofMemory(nodes), ofSmallDisks(nodes, plan), ofKeys(status), ofJoin(plan), ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
+	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table),
+		ofLeaderZone(status.Table), ofMemory(nodes), ofSmallDisks(nodes, plan), ofKeys(status), ofJoin(plan),
+		ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Finding) {
@@ -79,17 +81,29 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 		case Unreachable:
 			all = append(all, ofUnreachableNode(n, plan))
 		case Starting:
-			all = append(all, Finding{ID: "starting/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s is starting: its log says what it waits for", n.Name)})
+			all = append(all, Finding{
+				ID:       "starting/" + n.Name,
+				Severity: Failure,
+				Text:     fmt.Sprintf("node %s is starting: its log says what it waits for", n.Name),
+			})
 		case NotReady:
 			for _, reason := range n.ownReasons {
-				all = append(all, Finding{ID: IDNotReady(n.Name), Severity: Failure, Text: fmt.Sprintf("node %s is not ready: %s", n.Name, reason)})
+				all = append(all, Finding{
+					ID:       IDNotReady(n.Name),
+					Severity: Failure,
+					Text:     fmt.Sprintf("node %s is not ready: %s", n.Name, reason),
+				})
 			}
 			for _, reason := range n.reasons.texts {
 				where := ""
 				if shards := n.reasons.shards[reason]; len(shards) < n.Replicas {
 					where = " with " + ShardList(shards)
 				}
-				all = append(all, Finding{ID: IDNotReady(n.Name), Severity: Failure, Text: fmt.Sprintf("node %s is not ready%s: %s%s", n.Name, where, reason, adviceFor(reason))})
+				all = append(all, Finding{
+					ID:       IDNotReady(n.Name),
+					Severity: Failure,
+					Text:     fmt.Sprintf("node %s is not ready%s: %s%s", n.Name, where, reason, adviceFor(reason)),
+				})
 			}
 		}
 	}
@@ -99,14 +113,23 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 func ofLostData(n *Node, hasLeaders bool) Finding {
 	advice := "it gets new replicas"
 	if !hasLeaders {
-		advice = "if a shard has no majority without it, bring its old data directory back, or restore a backup into a new cluster; 'kvorum recover' makes one from the other nodes"
+		advice = "if a shard has no majority without it, bring its old data directory back, or restore a backup into " +
+			"a new cluster; 'kvorum recover' makes one from the other nodes"
 	}
-	return Finding{ID: "lost-data/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s runs without its data: %s", n.Name, advice)}
+	return Finding{
+		ID:       "lost-data/" + n.Name,
+		Severity: Failure,
+		Text:     fmt.Sprintf("node %s runs without its data: %s", n.Name, advice),
+	}
 }
 
 func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
 	why := strings.TrimPrefix(n.whyUnreachable, "node "+n.Name+" could not be reached: ")
-	f := Finding{ID: "silent/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why)}
+	f := Finding{
+		ID:       "silent/" + n.Name,
+		Severity: Failure,
+		Text:     fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why),
+	}
 	// Suggest removing the node only if the leader of shard 0 cannot reach it either. Otherwise
 	// only one network link is broken.
 	for _, planned := range plan.Nodes {
@@ -122,10 +145,18 @@ func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
 // reach. That leader will eventually replace their replicas.
 func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	for _, planned := range plan.Nodes {
-		isUnreachable := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && (n.Ready == Unreachable || n.lostData) })
+		isUnreachable := slices.ContainsFunc(nodes, func(n *Node) bool {
+			return n.Name == planned.Name && (n.Ready == Unreachable || n.lostData)
+		})
 		if planned.UnreachableSeconds > 0 && !isUnreachable {
-			text := fmt.Sprintf("node %s does not answer the leader of shard 0: check the network between them", planned.Name)
-			all = append(all, Finding{ID: "silent/" + planned.Name, Severity: Warning, Text: text, Seconds: planned.UnreachableSeconds})
+			text := fmt.Sprintf("node %s does not answer the leader of shard 0: check the network between them",
+				planned.Name)
+			all = append(all, Finding{
+				ID:       "silent/" + planned.Name,
+				Severity: Warning,
+				Text:     text,
+				Seconds:  planned.UnreachableSeconds,
+			})
 		}
 	}
 	return all
@@ -160,14 +191,19 @@ func ofLeaders(shards []wire.ShardStatus) (all []Finding) {
 		case len(shard.Replicas) == 0:
 			without.add("start the nodes with its replicas", shard.Shard)
 		case shard.Leader == "" && 2*len(missing) >= len(shard.Replicas):
-			without.add("a majority of the replicas must be up, and those on "+strings.Join(missing, ", ")+" are not; if they are lost for good, see 'kvorum recover --help'", shard.Shard)
+			without.add("a majority of the replicas must be up, and those on "+strings.Join(missing, ", ")+
+				" are not; if they are lost for good, see 'kvorum recover --help'", shard.Shard)
 		case shard.Leader == "":
 			without.add("an election takes some seconds", shard.Shard)
 		}
 	}
 	for _, reason := range without.texts {
 		shards := without.shards[reason]
-		all = append(all, Finding{ID: IDNoLeader(shards[0]), Severity: Failure, Text: fmt.Sprintf("no leader of %s: %s", ShardList(shards), reason)})
+		all = append(all, Finding{
+			ID:       IDNoLeader(shards[0]),
+			Severity: Failure,
+			Text:     fmt.Sprintf("no leader of %s: %s", ShardList(shards), reason),
+		})
 	}
 	return all
 }
@@ -186,8 +222,16 @@ func ofMemory(nodes []*Node) []Finding {
 	for _, n := range full {
 		shares = append(shares, fmt.Sprintf("%s (%.0f %%)", n.Name, percent(n.Bytes, n.Quota)))
 	}
-	text := "memory is almost full on " + strings.Join(shares, ", ") + ": puts that do not fit are refused; delete keys, raise --memory-quota, or add a node"
-	return []Finding{{ID: IDMemory(full[0].Name), Severity: Warning, Text: text, Remedies: []Remedy{{"to delete keys that you do not need", []string{"delete", "--prefix", "PREFIX"}}}}}
+	text := "memory is almost full on " + strings.Join(shares, ", ") +
+		": puts that do not fit are refused; delete keys, raise --memory-quota, or add a node"
+	return []Finding{
+		{
+			ID:       IDMemory(full[0].Name),
+			Severity: Warning,
+			Text:     text,
+			Remedies: []Remedy{{"to delete keys that you do not need", []string{"delete", "--prefix", "PREFIX"}}},
+		},
+	}
 }
 
 // fewKeys is the number of keys below which their distribution over the shards is not judged.
@@ -212,8 +256,17 @@ func ofKeys(status wire.ClusterStatus) []Finding {
 	if all < fewKeys || percent(most, all) <= max(60, 160/float64(len(status.Shards))) {
 		return nil
 	}
-	text := fmt.Sprintf("shard %d has %.0f %% of all keys, probably because they end alike: a split by size spreads them", fullest, percent(most, all))
-	return []Finding{{ID: "keys-end-alike", Severity: Warning, Text: text, Remedies: []Remedy{{"to spread them", []string{"cluster", "split", "--largest"}}}}}
+	text := fmt.Sprintf(
+		"shard %d has %.0f %% of all keys, probably because they end alike: a split by size spreads them",
+		fullest, percent(most, all))
+	return []Finding{
+		{
+			ID:       "keys-end-alike",
+			Severity: Warning,
+			Text:     text,
+			Remedies: []Remedy{{"to spread them", []string{"cluster", "split", "--largest"}}},
+		},
+	}
 }
 
 // ofJoin reports addresses in --join that no longer belong to a node of the cluster. They are
@@ -230,7 +283,8 @@ func ofJoin(plan wire.PlacementPlan) []Finding {
 		return nil
 	}
 	slices.Sort(addresses)
-	text := fmt.Sprintf("--join of %s names %s, where the cluster has no node any more: give the addresses of current nodes at the next start", strings.Join(nodes, ", "), strings.Join(slices.Compact(addresses), ", "))
+	text := fmt.Sprintf("--join of %s names %s, where the cluster has no node any more: give the addresses of "+
+		"current nodes at the next start", strings.Join(nodes, ", "), strings.Join(slices.Compact(addresses), ", "))
 	return []Finding{{ID: "stale-join", Severity: Warning, Text: text}}
 }
 
@@ -239,7 +293,8 @@ func ofJoin(plan wire.PlacementPlan) []Finding {
 func ofMissingJoin(plan wire.PlacementPlan) (all []Finding) {
 	for _, n := range plan.Nodes {
 		if n.LacksJoin && len(plan.Nodes) > 1 {
-			text := fmt.Sprintf("node %s has no other node in --join, so it could become a second cluster if it loses its data: start it with the peer addresses of the others in --join", n.Name)
+			text := fmt.Sprintf("node %s has no other node in --join, so it could become a second cluster if it "+
+				"loses its data: start it with the peer addresses of the others in --join", n.Name)
 			all = append(all, Finding{ID: "missing-join/" + n.Name, Severity: Warning, Text: text})
 		}
 	}
@@ -254,18 +309,32 @@ func ofPlan(plan wire.PlacementPlan) (all []Finding) {
 	for _, n := range plan.Nodes {
 		switch {
 		case n.Draining && n.Replicas > 0:
-			all = append(all, Finding{ID: IDDrained(n.Name), Severity: Progress, Text: fmt.Sprintf("node %s is drained: %s left", n.Name, counted(n.Replicas, "replica"))})
+			all = append(all, Finding{
+				ID:       IDDrained(n.Name),
+				Severity: Progress,
+				Text:     fmt.Sprintf("node %s is drained: %s left", n.Name, counted(n.Replicas, "replica")),
+			})
 		case n.Draining:
-			all = append(all, Finding{ID: IDDrained(n.Name), Severity: Warning, Text: fmt.Sprintf("node %s is drained and has no replicas", n.Name), Remedies: []Remedy{
-				{"to use it again", []string{"cluster", "drain", n.Name, "--cancel"}},
-				{"to take it out of the cluster", []string{"cluster", "remove", n.Name}},
-			}})
+			all = append(all, Finding{
+				ID:       IDDrained(n.Name),
+				Severity: Warning,
+				Text:     fmt.Sprintf("node %s is drained and has no replicas", n.Name),
+				Remedies: []Remedy{
+					{"to use it again", []string{"cluster", "drain", n.Name, "--cancel"}},
+					{"to take it out of the cluster", []string{"cluster", "remove", n.Name}},
+				},
+			})
 		}
 	}
 	if len(plan.Steps) > 0 {
-		all = append(all, Finding{ID: "moves", Severity: Progress, Text: "next: " + plan.Steps[0].Step, Remedies: []Remedy{
-			{counted(len(plan.Steps), "step") + " in all", []string{"cluster", "rebalance", "--dry-run"}},
-		}})
+		all = append(all, Finding{
+			ID:       "moves",
+			Severity: Progress,
+			Text:     "next: " + plan.Steps[0].Step,
+			Remedies: []Remedy{
+				{counted(len(plan.Steps), "step") + " in all", []string{"cluster", "rebalance", "--dry-run"}},
+			},
+		})
 	}
 	return all
 }

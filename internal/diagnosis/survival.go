@@ -24,11 +24,13 @@ func Survival(status wire.ClusterStatus) string {
 	}
 	nodes := "any " + counted(spare, more+"node")
 	zones := votingZones(status.Table)
-	vital := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool { return len(stoppedWithout(status, zone, answers)) == 0 })
+	vital := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
+		return len(stoppedWithout(status, zone, answers)) == 0
+	})
 	switch {
 	case spare == 0:
 		return "the loss of one " + more + "node can stop a shard"
-	case len(zones) == 0 || len(zones) == 1 && zones[0] == "":
+	case len(zones) == 0 || (len(zones) == 1 && zones[0] == ""):
 		return "survives the loss of " + nodes
 	case len(vital) == 0:
 		return "survives the loss of " + nodes + ", or of any one zone"
@@ -88,7 +90,9 @@ func zoneName(zone string) string {
 
 // stoppedWithout lists the shards that would have no majority if a zone failed. Only voters for
 // which counts returns true are considered.
-func stoppedWithout(status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool) (shards []wire.Shard) {
+func stoppedWithout(
+	status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool,
+) (shards []wire.Shard) {
 	remains := func(r wire.ReplicaStatus) bool { return counts(r) && status.Table.ZoneOf(r.ID) != zone }
 	for _, shard := range status.Shards {
 		if len(shard.Replicas) > 0 && len(votersOf(shard, remains)) < majority(shard) {
@@ -130,7 +134,8 @@ func ofReplicaCount(table wire.Table) []Finding {
 	if wanted <= max(len(voting), usualReplicas) {
 		return nil
 	}
-	text := fmt.Sprintf("each shard shall have %d replicas, but only %s can vote: add %s", wanted, counted(len(voting), "node"), counted(wanted-len(voting), "node"))
+	text := fmt.Sprintf("each shard shall have %d replicas, but only %s can vote: add %s",
+		wanted, counted(len(voting), "node"), counted(wanted-len(voting), "node"))
 	return []Finding{{ID: "too-few-nodes", Severity: Warning, Text: text}}
 }
 

@@ -13,7 +13,11 @@ import (
 func statusInZones(zones string) (status wire.ClusterStatus) {
 	var shard wire.ShardStatus
 	for i, word := range strings.Fields(zones) {
-		n := wire.Node{Name: fmt.Sprint("n", i+1), Zone: strings.TrimRight(word, "-!~"), NonVoting: strings.HasSuffix(word, "~")}
+		n := wire.Node{
+			Name:      fmt.Sprint("n", i+1),
+			Zone:      strings.TrimRight(word, "-!~"),
+			NonVoting: strings.HasSuffix(word, "~"),
+		}
 		replica := wire.ReplicaStatus{Member: wire.Member{ID: n.Name}, Status: &wire.NodeStatus{}}
 		if strings.HasSuffix(word, "!") {
 			replica.Status = nil
@@ -41,8 +45,16 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"a b! c!", "", ""},
 		{"a b c a b", "survives the loss of any 2 nodes, or of any one zone", ""},
 		{"a b c! a b", "survives the loss of any 1 more node, but not that of zone a or zone b", ""},
-		{"a b c a a", "survives the loss of any 2 nodes, but not that of zone a", "the loss of zone a would stop shard 0: unless replicas are still moving, add nodes in other zones"},
-		{"- - b", "survives the loss of any 1 node, but not that of the nodes without a zone", "the loss of the nodes without a zone would stop shard 0: add a voting node in a third zone"},
+		{
+			"a b c a a",
+			"survives the loss of any 2 nodes, but not that of zone a",
+			"the loss of zone a would stop shard 0: unless replicas are still moving, add nodes in other zones",
+		},
+		{
+			"- - b",
+			"survives the loss of any 1 node, but not that of the nodes without a zone",
+			"the loss of the nodes without a zone would stop shard 0: add a voting node in a third zone",
+		},
 	} {
 		status, warning := statusInZones(test.zones), ""
 		for _, f := range Findings(status, wire.PlacementPlan{}) {
@@ -91,7 +103,8 @@ func TestAllKeysAreServedOnlyIfEachShardWorks(t *testing.T) {
 func TestTooFewNodesForTheReplicas(t *testing.T) {
 	table := statusInZones("a b c d~").Table
 	table.Settings.Replicas = 5
-	if got := ofReplicaCount(table); len(got) != 1 || !strings.HasSuffix(got[0].Text, "only 3 nodes can vote: add 2 nodes") {
+	got := ofReplicaCount(table)
+	if len(got) != 1 || !strings.HasSuffix(got[0].Text, "only 3 nodes can vote: add 2 nodes") {
 		t.Errorf("got %+v", got)
 	}
 }

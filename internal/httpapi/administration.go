@@ -47,12 +47,15 @@ type auditLog struct {
 func (a auditLog) record(w http.ResponseWriter, req *http.Request, operation, what string, err error) {
 	who, outcome := a.auth.Caller(req.Context()), string(wire.Applied)
 	if err != nil {
-		if who.Name == "" && a.auth.Enabled() { // skip failed anonymous requests, because anybody could flood the log with them
+		// skip failed anonymous requests, because anybody could flood the log with them
+		if who.Name == "" && a.auth.Enabled() {
 			return
 		}
 		failed := wire.AsError(err)
 		outcome = string(failed.Outcome()) + ", " + string(failed.Code)
 	}
-	a.log.Info("administration", "operation", operation, "path", req.URL.EscapedPath(), "what", what, "by", cmp.Or(who.Name, "everybody"),
-		"from", req.RemoteAddr, "request", w.Header().Get(wire.HeaderRequestID), "outcome", outcome, "admin", who.Permissions.Admin)
+	a.log.Info("administration",
+		"operation", operation, "path", req.URL.EscapedPath(), "what", what, "by", cmp.Or(who.Name, "everybody"),
+		"from", req.RemoteAddr, "request", w.Header().Get(wire.HeaderRequestID), "outcome", outcome,
+		"admin", who.Permissions.Admin)
 }

@@ -20,16 +20,20 @@ func TestAnyNodeAnswersForAnyKey(t *testing.T) {
 		for i, base := range c.bases() {
 			key := fmt.Sprintf("any/%d/%c", i, 'a'+(shard+2)%3) // 'a' is on shard 1
 			w := c.put(t, base, key, "v")
-			if w.header.Get(wire.HeaderShard) != fmt.Sprint(shard) || w.header.Get(wire.HeaderNode) != leader || w.header.Get(wire.HeaderConsistency) != "linearizable; leader" {
+			if w.header.Get(wire.HeaderShard) != fmt.Sprint(shard) || w.header.Get(wire.HeaderNode) != leader ||
+				w.header.Get(wire.HeaderConsistency) != "linearizable; leader" {
 				t.Fatalf("written through %s: %v, want shard %d, node %s", base, w.header, shard, leader)
 			}
 			r := c.get(t, base, key)
-			if r.status != 200 || r.header.Get(wire.HeaderShard) != fmt.Sprint(shard) || !strings.HasPrefix(r.header.Get(wire.HeaderConsistency), "linearizable; ") {
+			if r.status != 200 || r.header.Get(wire.HeaderShard) != fmt.Sprint(shard) ||
+				!strings.HasPrefix(r.header.Get(wire.HeaderConsistency), "linearizable; ") {
 				t.Fatalf("read through %s: %d %v", base, r.status, r.header)
 			}
 			// A node answers reads of its own shard itself, leader or not.
-			if i > 0 && c.nodes()[i-1].Controller().Shard() == shard && r.header.Get(wire.HeaderNode) != c.nodes()[i-1].Controller().Node() {
-				t.Fatalf("node %s passed a read of its own shard on to %s", c.nodes()[i-1].Controller().Node(), r.header.Get(wire.HeaderNode))
+			if i > 0 && c.nodes()[i-1].Controller().Shard() == shard &&
+				r.header.Get(wire.HeaderNode) != c.nodes()[i-1].Controller().Node() {
+				t.Fatalf("node %s passed a read of its own shard on to %s",
+					c.nodes()[i-1].Controller().Node(), r.header.Get(wire.HeaderNode))
 			}
 			c.do(t, request{method: "DELETE", base: base, path: keyPath(key)})
 		}
@@ -62,13 +66,18 @@ func TestRepeatedWriteRunsOnce(t *testing.T) {
 		if got := c.get(t, base, key); string(got.body) != "something else" {
 			t.Fatalf("the repeat was executed: %q", got.body)
 		}
-		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: keyPath(key), body: []byte("another"), header: idem}), 422, wire.NotApplied)
-		wantStatus(t, c.do(t, request{method: "DELETE", base: base, path: keyPath(other), header: idem}), 422, wire.NotApplied)
+		wantStatus(t,
+			c.do(t, request{method: "PUT", base: base, path: keyPath(key), body: []byte("another"), header: idem}), 422,
+			wire.NotApplied)
+		wantStatus(t, c.do(t, request{method: "DELETE", base: base, path: keyPath(other), header: idem}), 422,
+			wire.NotApplied)
 
 		r := c.do(t, lookup)
 		wantStatus(t, r, 200, wire.Applied)
 		var found wire.IdempotencyResult
-		if err := json.Unmarshal(r.body, &found); err != nil || found.Status != 201 || found.Outcome != wire.Applied || found.Shard != 1 || found.Slot != 'a' || fmt.Sprintf("\"%d\"", found.Revision) != first.header.Get("ETag") {
+		err := json.Unmarshal(r.body, &found)
+		if err != nil || found.Status != 201 || found.Outcome != wire.Applied || found.Shard != 1 ||
+			found.Slot != 'a' || fmt.Sprintf("\"%d\"", found.Revision) != first.header.Get("ETag") {
 			t.Fatalf("the operation is %s (%v)", r.body, err)
 		}
 	}
@@ -96,7 +105,13 @@ func TestIdempotentRefusalIsReplayed(t *testing.T) {
 func TestOperationLookUpInSeveralSlotsNeedsSlot(t *testing.T) {
 	c := sharedCluster(t)
 	for _, key := range []string{"several/a", "several/b"} {
-		c.do(t, request{method: "PUT", base: c.front(), path: keyPath(key), body: []byte("v"), header: map[string]string{wire.HeaderIdempotencyKey: "several"}})
+		c.do(t, request{
+			method: "PUT",
+			base:   c.front(),
+			path:   keyPath(key),
+			body:   []byte("v"),
+			header: map[string]string{wire.HeaderIdempotencyKey: "several"},
+		})
 	}
 	r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/several"})
 	wantStatus(t, r, 409, wire.NotApplied)
@@ -117,9 +132,14 @@ func TestBoundedAndStaleReads(t *testing.T) {
 	c := sharedCluster(t)
 	c.put(t, c.front(), "bounded/a", "v")
 	for _, base := range c.bases() {
-		for query, says := range map[string]string{"?consistency=bounded&max_stale=1m": "bounded; ", "?consistency=bounded&max_stale=1ns": "bounded; ", "?consistency=linearizable": "linearizable; "} {
+		for query, says := range map[string]string{
+			"?consistency=bounded&max_stale=1m":  "bounded; ",
+			"?consistency=bounded&max_stale=1ns": "bounded; ",
+			"?consistency=linearizable":          "linearizable; ",
+		} {
 			r := c.do(t, request{method: "GET", base: base, path: keyPath("bounded/a") + query})
-			if r.status == 200 && string(r.body) != "v" || !strings.HasPrefix(r.header.Get(wire.HeaderConsistency), says) {
+			if (r.status == 200 && string(r.body) != "v") ||
+				!strings.HasPrefix(r.header.Get(wire.HeaderConsistency), says) {
 				t.Fatalf("%s%s: %d %q %v", base, query, r.status, r.body, r.header)
 			}
 		}
@@ -167,11 +187,13 @@ func testClusterAndHealth(t *testing.T) {
 			t.Fatalf("%s (%v)", r.body, err)
 		}
 		for _, shard := range status.Shards {
-			if len(shard.Replicas) != 3 || shard.Slots < 85 || shard.Leader != c.leader(t, shard.Shard).Controller().Node() {
+			if len(shard.Replicas) != 3 || shard.Slots < 85 ||
+				shard.Leader != c.leader(t, shard.Shard).Controller().Node() {
 				t.Fatalf("shard %+v", shard)
 			}
 			for _, member := range shard.Replicas {
-				if member.Status == nil || member.Status.Node != member.ID || !member.Status.Ready || member.Status.APIAddress != member.APIAddress || member.Status.Version != "test" {
+				if member.Status == nil || member.Status.Node != member.ID || !member.Status.Ready ||
+					member.Status.APIAddress != member.APIAddress || member.Status.Version != "test" {
 					t.Fatalf("replica %+v of shard %d", member, shard.Shard)
 				}
 			}
@@ -191,7 +213,8 @@ func testClusterAndHealth(t *testing.T) {
 			t.Fatalf("node %s: leader check %d, want %d", n.Controller().Node(), r.status, want)
 		}
 	}
-	if r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/health/leader"}); r.status != http.StatusServiceUnavailable {
+	r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/health/leader"})
+	if r.status != http.StatusServiceUnavailable {
 		t.Fatalf("a router leads: %d", r.status)
 	}
 }
@@ -219,7 +242,12 @@ func TestMetricsCountOutcomes(t *testing.T) {
 		`kvorum_operations_total{code="not-found",operation="get",outcome="applied"}`,
 		`kvorum_operation_seconds_count{operation="put"}`,
 		`kvorum_forwards_total{result="answered"}`,
-		"kvorum_router_waits_total", "kvorum_requests_in_flight", "kvorum_request_bytes ", "kvorum_request_bytes_limit", "kvorum_table_epoch 1", "kvorum_table_version ",
+		"kvorum_router_waits_total",
+		"kvorum_requests_in_flight",
+		"kvorum_request_bytes ",
+		"kvorum_request_bytes_limit",
+		"kvorum_table_epoch 1",
+		"kvorum_table_version ",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("/metrics lacks %s", want)
@@ -231,8 +259,17 @@ func TestForwardedWriteWaitsForTransaction(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 3, 3)
 		key := []byte("forwarded-locked-b")
-		locked := store.Transaction{ID: store.TransactionID{24}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
-		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, kv.FailAtLocks); err != nil {
+		locked := store.Transaction{
+			ID:   store.TransactionID{24},
+			Then: []store.Command{{Kind: store.CommandGet, Key: key}},
+			Keys: [][]byte{key},
+		}
+		_, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{
+			Kind:        store.CommandPrepare,
+			Key:         key,
+			Transaction: &locked,
+		}, kv.FailAtLocks)
+		if err != nil {
 			t.Fatal(err)
 		}
 		wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)

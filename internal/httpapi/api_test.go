@@ -18,16 +18,29 @@ func TestCreateReadUpdateDelete(t *testing.T) {
 		path := "/v1/kv/" + key
 		wantStatus(t, c.do(t, request{method: "GET", base: base, path: path}), 404, wire.Applied)
 		wantStatus(t, c.do(t, request{method: "HEAD", base: base, path: path}), 404, wire.Applied)
-		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: path, body: []byte("x"), header: map[string]string{"If-Match": "*"}}), 412, wire.NotApplied)
+		wantStatus(t, c.do(t, request{
+			method: "PUT",
+			base:   base,
+			path:   path,
+			body:   []byte("x"),
+			header: map[string]string{"If-Match": "*"},
+		}), 412, wire.NotApplied)
 		wantStatus(t, c.do(t, request{method: "DELETE", base: base, path: path}), 404, wire.NotApplied)
 		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: path, body: []byte("one")}), 201, wire.Applied)
 		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: path, body: []byte("two")}), 200, wire.Applied)
 		r := c.do(t, request{method: "GET", base: base, path: path})
 		wantStatus(t, r, 200, wire.Applied)
-		if string(r.body) != "two" || r.header.Get("Content-Type") != "application/octet-stream" || r.header.Get("Content-Length") != "3" {
+		if string(r.body) != "two" || r.header.Get("Content-Type") != "application/octet-stream" ||
+			r.header.Get("Content-Length") != "3" {
 			t.Fatalf("read %q with %v", r.body, r.header)
 		}
-		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: path, body: []byte("three"), header: map[string]string{"If-Match": "*"}}), 200, wire.Applied)
+		wantStatus(t, c.do(t, request{
+			method: "PUT",
+			base:   base,
+			path:   path,
+			body:   []byte("three"),
+			header: map[string]string{"If-Match": "*"},
+		}), 200, wire.Applied)
 		wantStatus(t, c.do(t, request{method: "DELETE", base: base, path: path}), 204, wire.Applied)
 		wantStatus(t, c.do(t, request{method: "DELETE", base: base, path: path}), 404, wire.NotApplied)
 	}
@@ -38,7 +51,13 @@ func TestWriteNeedsItsCondition(t *testing.T) {
 	for i, base := range []string{c.front(), c.base(c.leader(t, 1)), c.base(c.follower(t, 1)), c.base(c.leader(t, 2))} {
 		path := fmt.Sprintf("/v1/kv/conditions%da", i) // ends in 'a': shard 1
 		write := func(method, name, value string) reply {
-			return c.do(t, request{method: method, base: base, path: path, body: []byte("v"), header: map[string]string{name: value}})
+			return c.do(t, request{
+				method: method,
+				base:   base,
+				path:   path,
+				body:   []byte("v"),
+				header: map[string]string{name: value},
+			})
 		}
 		wantStatus(t, write("PUT", "If-Match", `"1"`), 412, wire.NotApplied)
 		created := write("PUT", "If-None-Match", "*")
@@ -46,7 +65,8 @@ func TestWriteNeedsItsCondition(t *testing.T) {
 		again := write("PUT", "If-None-Match", "*")
 		wantStatus(t, again, 412, wire.NotApplied)
 		var problem wire.Problem
-		if err := json.Unmarshal(again.body, &problem); err != nil || fmt.Sprintf("%q", fmt.Sprint(problem.Revision)) != created.header.Get("ETag") {
+		err := json.Unmarshal(again.body, &problem)
+		if err != nil || fmt.Sprintf("%q", fmt.Sprint(problem.Revision)) != created.header.Get("ETag") {
 			t.Fatalf("the problem's revision is %d, the tag %s (%v)", problem.Revision, created.header.Get("ETag"), err)
 		}
 		replaced := write("PUT", "If-Match", created.header.Get("ETag"))
@@ -76,11 +96,37 @@ func TestWriteNeedsItsCondition(t *testing.T) {
 
 // keys are raw paths and the keys they mean: nothing is cleaned, redirected or joined.
 var keys = []struct{ escaped, key string }{
-	{"plain", "plain"}, {"a/b", "a/b"}, {"a//b", "a//b"}, {"a%2Fb", "a/b"}, {"..", ".."}, {"%2E%2E", ".."}, {".", "."},
-	{"../../etc", "../../etc"}, {"a/../b", "a/../b"}, {"a/./b", "a/./b"}, {"trailing/", "trailing/"}, {"/leading", "/leading"}, {"//", "//"},
-	{"%2F", "/"}, {"%00", "\x00"}, {"a%00b", "a\x00b"}, {"with%20space", "with space"}, {"a+b", "a+b"}, {"%25", "%"}, {"%2541", "%41"}, {"%252F", "%2F"}, {"%3F", "?"}, {"%23", "#"},
-	{"sm%C3%B8rrebr%C3%B8d", "smørrebrød"}, {"%FF%FE", "\xff\xfe"}, {"%0A", "\n"}, {"{key}", "{key}"}, {"a;b=c", "a;b=c"}, {"v1/kv/x", "v1/kv/x"},
-	{strings.Repeat("k", 1024), strings.Repeat("k", 1024)}, {strings.Repeat("%20", 1024), strings.Repeat(" ", 1024)},
+	{"plain", "plain"},
+	{"a/b", "a/b"},
+	{"a//b", "a//b"},
+	{"a%2Fb", "a/b"},
+	{"..", ".."},
+	{"%2E%2E", ".."},
+	{".", "."},
+	{"../../etc", "../../etc"},
+	{"a/../b", "a/../b"},
+	{"a/./b", "a/./b"},
+	{"trailing/", "trailing/"},
+	{"/leading", "/leading"},
+	{"//", "//"},
+	{"%2F", "/"},
+	{"%00", "\x00"},
+	{"a%00b", "a\x00b"},
+	{"with%20space", "with space"},
+	{"a+b", "a+b"},
+	{"%25", "%"},
+	{"%2541", "%41"},
+	{"%252F", "%2F"},
+	{"%3F", "?"},
+	{"%23", "#"},
+	{"sm%C3%B8rrebr%C3%B8d", "smørrebrød"},
+	{"%FF%FE", "\xff\xfe"},
+	{"%0A", "\n"},
+	{"{key}", "{key}"},
+	{"a;b=c", "a;b=c"},
+	{"v1/kv/x", "v1/kv/x"},
+	{strings.Repeat("k", 1024), strings.Repeat("k", 1024)},
+	{strings.Repeat("%20", 1024), strings.Repeat(" ", 1024)},
 }
 
 func TestKeysAreBytes(t *testing.T) {
@@ -119,18 +165,27 @@ func TestValuesAreReturnedUnchanged(t *testing.T) {
 	}
 	// the router in front, the key's leader, a follower of it, and a node of another shard
 	bases := []string{c.front(), c.base(c.leader(t, 1)), c.base(c.follower(t, 1)), c.base(c.leader(t, 2))}
-	for name, value := range map[string][]byte{"empty": {}, "one": {0}, "held back": binary[:2<<10], "sent at once": binary[:2<<10+1], "full": binary, "nearly": binary[:1<<20-1]} {
+	for name, value := range map[string][]byte{
+		"empty":        {},
+		"one":          {0},
+		"held back":    binary[:2<<10],
+		"sent at once": binary[:2<<10+1],
+		"full":         binary,
+		"nearly":       binary[:1<<20-1],
+	} {
 		for _, chunks := range []bool{false, true} {
 			for i, base := range bases {
 				key := fmt.Sprintf("values/%s/%v/%d/a", name, chunks, i) // ends in 'a': shard 1
 				r := c.do(t, request{method: "PUT", base: base, path: keyPath(key), body: value, chunks: chunks})
 				wantStatus(t, r, 201, wire.Applied)
 				got := c.get(t, bases[(i+1)%len(bases)], key)
-				if got.status != 200 || !bytes.Equal(got.body, value) || got.header.Get("Content-Length") != fmt.Sprint(len(value)) {
+				if got.status != 200 || !bytes.Equal(got.body, value) ||
+					got.header.Get("Content-Length") != fmt.Sprint(len(value)) {
 					t.Fatalf("%s: %d, %d bytes, want %d: %v", key, got.status, len(got.body), len(value), got.header)
 				}
 				head := c.do(t, request{method: "HEAD", base: base, path: keyPath(key)})
-				if head.header.Get("Content-Length") != fmt.Sprint(len(value)) || head.header.Get("ETag") != got.header.Get("ETag") {
+				if head.header.Get("Content-Length") != fmt.Sprint(len(value)) ||
+					head.header.Get("ETag") != got.header.Get("ETag") {
 					t.Fatalf("HEAD %s: %v", key, head.header)
 				}
 				c.do(t, request{method: "DELETE", base: base, path: keyPath(key)})
@@ -179,17 +234,29 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 		{request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", `"0"`)}, 412, "double quotes"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", `"01"`)}, 412, "double quotes"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", `"x"`)}, 412, "double quotes"},
-		{request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", `"99999999999999999999"`)}, 412, "double quotes"},
+		{
+			request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", `"99999999999999999999"`)},
+			412,
+			"double quotes",
+		},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("If-None-Match", `"x"`)}, 400, "not *"},
 		{request{method: "DELETE", path: "/v1/kv/x", header: header("If-None-Match", `""`)}, 400, "not *"},
-		{request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", "*", "If-None-Match", "*")}, 400, "more than one"},
+		{
+			request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", "*", "If-None-Match", "*")},
+			400,
+			"more than one",
+		},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("If-Match", `"1","2"`)}, 400, "list of tags"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", "")}, 400, "empty"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", "a,b")}, 400, "comma"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", `"a`)}, 400, "double quotes"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", `""`)}, 400, "double quotes"},
 		{request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", "a b")}, 400, "1 to 255"},
-		{request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", strings.Repeat("k", 256))}, 400, "1 to 255"},
+		{
+			request{method: "PUT", path: "/v1/kv/x", header: header("Idempotency-Key", strings.Repeat("k", 256))},
+			400,
+			"1 to 255",
+		},
 		{request{method: "DELETE", path: "/v1/kv/x", header: header("Idempotency-Key", "\xc3\xb8")}, 400, "ASCII"},
 		{request{method: "GET", path: "/v1/kv/x?consistency=eventual"}, 400, "linearizable"},
 		{request{method: "GET", path: "/v1/kv/x?consistency=bounded"}, 400, "max_stale"},
@@ -217,7 +284,11 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 		{request{method: "DELETE", path: "/v1/kv?prefix=a&limit=3"}, 400, "prefix"},
 		{request{method: "DELETE", path: "/v1/kv?prefix=" + long}, 414, "1024"},
 		{request{method: "DELETE", path: "/v1/kv?prefix=a", header: header("If-Match", "*")}, 400, "no condition"},
-		{request{method: "DELETE", path: "/v1/kv?prefix=a", header: header("Idempotency-Key", "k")}, 400, "can be repeated"},
+		{
+			request{method: "DELETE", path: "/v1/kv?prefix=a", header: header("Idempotency-Key", "k")},
+			400,
+			"can be repeated",
+		},
 		{request{method: "GET", path: "/v1/kv/x?consistency=%zz"}, 400, "percent-encode"},
 		{request{method: "GET", path: "/v1/kv?limit=0"}, 400, "limit"},
 		{request{method: "GET", path: "/v1/kv?limit="}, 400, "limit"},
@@ -236,8 +307,16 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 		{request{method: "POST", path: "/v1/cluster/settings", body: []byte(`{"leader_zone":"mars"}`)}, 409, "mars"},
 		{request{method: "POST", path: "/v1/cluster/shards/9/transfer-leader"}, 404, "shard 9"},
 		{request{method: "POST", path: "/v1/cluster/shards/x/transfer-leader"}, 400, "number"},
-		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"too":"s0n1"}`)}, 400, "too"},
-		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"to":"nobody"}`)}, 409, "nobody"},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"too":"s0n1"}`)},
+			400,
+			"too",
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"to":"nobody"}`)},
+			409,
+			"nobody",
+		},
 		{request{method: "POST", path: "/v1/cluster/shards/7/snapshot"}, 404, "shard 7"},
 	}
 	for _, tc := range cases {
@@ -250,11 +329,14 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 				t.Errorf("%s %s: %d, no problem body: %.200s", q.method, q.path, r.status, r.body)
 				continue
 			}
-			if r.status != tc.status || problem.Status != tc.status || problem.Outcome != wire.NotApplied || !strings.Contains(problem.Detail, tc.says) {
-				t.Errorf("%s %.60s %v: %d %+v, want %d saying %q", q.method, q.path, q.header, r.status, problem, tc.status, tc.says)
+			if r.status != tc.status || problem.Status != tc.status || problem.Outcome != wire.NotApplied ||
+				!strings.Contains(problem.Detail, tc.says) {
+				t.Errorf("%s %.60s %v: %d %+v, want %d saying %q",
+					q.method, q.path, q.header, r.status, problem, tc.status, tc.says)
 			}
 			if problem.Request != r.header.Get(wire.HeaderRequestID) {
-				t.Errorf("the problem is of request %q, the reply of %q", problem.Request, r.header.Get(wire.HeaderRequestID))
+				t.Errorf("the problem is of request %q, the reply of %q",
+					problem.Request, r.header.Get(wire.HeaderRequestID))
 			}
 			if r.header.Get("Location") != "" {
 				t.Errorf("%s %s: redirected", q.method, q.path)
@@ -264,7 +346,8 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 	// A path that can't be decoded is refused before there is a request for a handler.
 	for _, address := range []string{c.address, c.leader(t, 0).APIAddress()} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			answer := raw(t, address, method+" /v1/kv/%zz HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+			answer := raw(t, address,
+				method+" /v1/kv/%zz HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 			if !strings.HasPrefix(answer, "HTTP/1.1 400 ") {
 				t.Errorf("%s of a malformed path: %s", method, answer)
 			}
@@ -280,7 +363,8 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 func TestRepeatedHeadersAreRefused(t *testing.T) {
 	c := sharedCluster(t)
 	for _, line := range []string{"Idempotency-Key: a\r\nIdempotency-Key: b", "If-None-Match: *\r\nIf-None-Match: *"} {
-		answer := raw(t, c.address, "PUT /v1/kv/x HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 1\r\n"+line+"\r\n\r\nv")
+		answer := raw(t, c.address,
+			"PUT /v1/kv/x HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 1\r\n"+line+"\r\n\r\nv")
 		if !strings.HasPrefix(answer, "HTTP/1.1 400 ") || !strings.Contains(answer, "Kvorum-Outcome: not-applied") {
 			t.Errorf("%q: %s", line, answer)
 		}
@@ -295,7 +379,8 @@ func TestReplyHasRequestID(t *testing.T) {
 			if id != "" {
 				h[wire.HeaderRequestID] = id
 			}
-			return c.do(t, request{method: "GET", base: base, path: "/v1/kv/request-id", header: h}).header.Get(wire.HeaderRequestID)
+			return c.do(t, request{method: "GET", base: base, path: "/v1/kv/request-id", header: h}).header.Get(
+				wire.HeaderRequestID)
 		}
 		if got := send("mine-1"); got != "mine-1" {
 			t.Errorf("given id came back as %q", got)

@@ -79,7 +79,8 @@ func TestAutoBatchWaitsForNoLockAndNoOtherShard(t *testing.T) {
 func TestAutoBatchCannotFillTheQueueOfWrites(t *testing.T) {
 	c := sharedCluster(t)
 	got := map[wire.Code]int{}
-	for _, code := range c.autoBatchCodes(t, c.front(), strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
+	for _, code := range c.autoBatchCodes(t, c.front(),
+		strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
 		got[code]++
 	}
 	if got[""] != kv.MaxAutoBatch || got[wire.CodeSendAlone] != wire.MaxBatchOperations-got[""] {
@@ -94,7 +95,10 @@ type countedHistory struct {
 	operations []lin.Operation
 }
 
-func (h *countedHistory) Called(o *lin.Operation) uint64 { o.Call = h.clock.Add(1); return 0 }
+func (h *countedHistory) Called(o *lin.Operation) uint64 {
+	o.Call = h.clock.Add(1)
+	return 0
+}
 
 func (h *countedHistory) Returned(_ uint64, o *lin.Operation) {
 	o.Return = h.clock.Add(1)
@@ -119,7 +123,10 @@ func lossyProxy(t *testing.T, c *cluster, batches *atomic.Int64) (url string) {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.ServeHTTP(w, r)
 	}))
-	t.Cleanup(func() { server.Close(); transport.CloseIdleConnections() })
+	t.Cleanup(func() {
+		server.Close()
+		transport.CloseIdleConnections()
+	})
 	return server.URL
 }
 

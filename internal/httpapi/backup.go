@@ -46,7 +46,9 @@ func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
 		return nil
 	}
 	// Ignore the error, because the reply has begun and the error can no longer be reported.
-	_ = httpio.SendBody(w, -1, func(out io.Writer) error { return taken.WriteArchive(out, h.auth.MaySeeTokens(req.Context())) })
+	_ = httpio.SendBody(w, -1, func(out io.Writer) error {
+		return taken.WriteArchive(out, h.auth.MaySeeTokens(req.Context()))
+	})
 	return nil
 }
 

@@ -45,7 +45,13 @@ func TestRestoreOverHTTP(t *testing.T) {
 			return c.do(t, request{method: "POST", base: c.base(c.nodes()[1]), path: path, body: []byte(body)})
 		}
 		restore := func(key string, revision uint64) wire.BatchOperation {
-			return wire.BatchOperation{Op: "restore", Key: []byte(key), Value: []byte("old"), Revision: revision, BaseRevision: at}
+			return wire.BatchOperation{
+				Op:           "restore",
+				Key:          []byte(key),
+				Value:        []byte("old"),
+				Revision:     revision,
+				BaseRevision: at,
+			}
 		}
 		wantStatus(t, post("/v1/restore", `{"base_revision":0}`), http.StatusBadRequest, wire.NotApplied)
 		wantStatus(t, post("/v1/restore", `{"base_revision":9007199254740993}`), http.StatusBadRequest, wire.NotApplied)
@@ -69,17 +75,20 @@ func TestRestoreOverHTTP(t *testing.T) {
 		if r := c.put(t, c.front(), "a", "new"); r.header.Get("Etag") != fmt.Sprintf(`"%d"`, at+2) {
 			t.Errorf("the next revision is %s", r.header.Get("Etag"))
 		}
-		wantStatus(t, post("/v1/restore", fmt.Sprintf(`{"base_revision":%d}`, at)), http.StatusConflict, wire.NotApplied)
+		wantStatus(t, post("/v1/restore", fmt.Sprintf(`{"base_revision":%d}`, at)), http.StatusConflict,
+			wire.NotApplied)
 
 		for _, base := range c.bases() {
 			values, header := readArchive(t, c.do(t, request{method: "GET", base: base, path: "/v1/backup"}).body)
-			if len(values) != 2 || values["a"] != "new" || values["b"] != "old" || header.HighestRevision != at+2 || header.Keys != 2 {
+			if len(values) != 2 || values["a"] != "new" || values["b"] != "old" || header.HighestRevision != at+2 ||
+				header.Keys != 2 {
 				t.Errorf("%v %+v", values, header)
 			}
 		}
 		head := c.do(t, request{method: "HEAD", base: c.front(), path: "/v1/backup"})
 		wantStatus(t, head, http.StatusOK, wire.Applied)
-		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/backup?prefix=a"}), http.StatusBadRequest, wire.NotApplied)
+		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/backup?prefix=a"}),
+			http.StatusBadRequest, wire.NotApplied)
 	})
 }
 
@@ -107,7 +116,12 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 1)
 		c.put(t, c.front(), "a", "in use")
-		refused := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":1000000}`)})
+		refused := c.do(t, request{
+			method: "POST",
+			base:   c.front(),
+			path:   "/v1/restore",
+			body:   []byte(`{"base_revision":1000000}`),
+		})
 		wantStatus(t, refused, http.StatusConflict, wire.NotApplied)
 		if r := c.put(t, c.front(), "b", "in the other shard"); r.header.Get("Etag") != `"1"` {
 			t.Errorf("the first revision of an empty shard is %s", r.header.Get("Etag"))
@@ -120,8 +134,14 @@ func TestRestoreIsRefusedByAnEmptiedShard(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 1)
 		c.put(t, c.front(), "a", "was in use")
-		wantStatus(t, c.do(t, request{method: "DELETE", base: c.front(), path: "/v1/kv/a"}), http.StatusNoContent, wire.Applied)
-		refused := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":2}`)})
+		wantStatus(t, c.do(t, request{method: "DELETE", base: c.front(), path: "/v1/kv/a"}),
+			http.StatusNoContent, wire.Applied)
+		refused := c.do(t, request{
+			method: "POST",
+			base:   c.front(),
+			path:   "/v1/restore",
+			body:   []byte(`{"base_revision":2}`),
+		})
 		wantStatus(t, refused, http.StatusConflict, wire.NotApplied)
 	})
 }
@@ -132,11 +152,19 @@ func TestRestoreGoesOnWithHigherRevisions(t *testing.T) {
 		c := memoryCluster(t, 2, 1)
 		const first, later = 1000, 1000 + 3*store.RestoreStep
 		prepare := func(at uint64) reply {
-			return c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: fmt.Appendf(nil, `{"base_revision":%d}`, at)})
+			return c.do(t, request{
+				method: "POST",
+				base:   c.front(),
+				path:   "/v1/restore",
+				body:   fmt.Appendf(nil, `{"base_revision":%d}`, at),
+			})
 		}
 		restore := func(key string, at uint64, want wire.Outcome) {
 			t.Helper()
-			if r := c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("v"), Revision: 1, BaseRevision: at}}); r[0].Outcome != want {
+			r := c.batch(t, c.front(), []wire.BatchOperation{
+				{Op: "restore", Key: []byte(key), Value: []byte("v"), Revision: 1, BaseRevision: at},
+			})
+			if r[0].Outcome != want {
 				t.Fatalf("%s at %d: %+v", key, at, r[0])
 			}
 		}
@@ -159,7 +187,12 @@ func TestRestoreDoesNotGoOnAfterADelete(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 1)
 		prepare := func(at uint64) reply {
-			return c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: fmt.Appendf(nil, `{"base_revision":%d}`, at)})
+			return c.do(t, request{
+				method: "POST",
+				base:   c.front(),
+				path:   "/v1/restore",
+				body:   fmt.Appendf(nil, `{"base_revision":%d}`, at),
+			})
 		}
 		apply := func(operation wire.BatchOperation) {
 			t.Helper()
@@ -169,7 +202,13 @@ func TestRestoreDoesNotGoOnAfterADelete(t *testing.T) {
 		}
 		wantStatus(t, prepare(1000), http.StatusOK, wire.Applied)
 		for _, key := range []string{"a", "b", "c"} {
-			apply(wire.BatchOperation{Op: "restore", Key: []byte(key), Value: []byte("v"), Revision: 1, BaseRevision: 1000})
+			apply(wire.BatchOperation{
+				Op:           "restore",
+				Key:          []byte(key),
+				Value:        []byte("v"),
+				Revision:     1,
+				BaseRevision: 1000,
+			})
 		}
 		for _, key := range []string{"a", "c"} { // then their shard is empty
 			apply(wire.BatchOperation{Op: "delete", Key: []byte(key)})

@@ -21,10 +21,13 @@ import (
 // the returned items is charged to held.
 func readBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) ([]kv.BatchItem, error) {
 	if len(r.Header[wire.HeaderIdempotencyKey]) > 0 {
-		return nil, wire.Invalid("a batch takes no %s header: each line has its own idempotency_key", wire.HeaderIdempotencyKey)
+		return nil, wire.Invalid("a batch takes no %s header: each line has its own idempotency_key",
+			wire.HeaderIdempotencyKey)
 	}
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
-		return nil, wire.Invalid("a batch takes no If-Match and no If-None-Match: each line has its own if_revision, if_present or if_absent")
+		return nil, wire.Invalid(
+			"a batch takes no If-Match and no If-None-Match: each line has its own if_revision, " +
+				"if_present or if_absent")
 	}
 	limit := kv.MaxBatchBytes(maxValue)
 	body, err := httpio.ReadBody(w, r, limit, held)
@@ -46,7 +49,8 @@ func readBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *bud
 			continue
 		}
 		if len(items) == wire.MaxBatchOperations {
-			return nil, wire.Errorf(wire.CodeValueTooLarge, "the batch has more than %d operations: send several batches", wire.MaxBatchOperations)
+			return nil, wire.Errorf(wire.CodeValueTooLarge,
+				"the batch has more than %d operations: send several batches", wire.MaxBatchOperations)
 		}
 		items = append(items, parseBatchLine(line, maxValue))
 	}
@@ -71,7 +75,8 @@ func parseBatchOperation(line []byte, maxValue int64) (kv.Request, error) {
 	// encoding/json would silently replace invalid Unicode with U+FFFD, and the operation would
 	// then use a different key than the client meant.
 	if !wire.ValidText(line) {
-		return kv.Request{}, wire.Invalid("the line is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
+		return kv.Request{}, wire.Invalid(
+			"the line is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
 	}
 	var op wire.BatchOperation
 	if err := json.Unmarshal(line, &op); err != nil {
@@ -86,9 +91,11 @@ func badLine(err error) error {
 	case !errors.As(err, &syntax):
 		return wire.Invalid("%v", err)
 	case strings.Contains(syntax.Error(), "after top-level value"):
-		return wire.Invalid("the line holds more than one operation: write each on a line of its own (curl keeps line ends with --data-binary, not with -d)")
+		return wire.Invalid("the line holds more than one operation: write each on a line of its own (curl keeps " +
+			"line ends with --data-binary, not with -d)")
 	}
-	return wire.Invalid(`the line is not JSON (%v): write one operation on each, such as {"op":"put","key":"a","value":"1"}`, err)
+	return wire.Invalid(
+		`the line is not JSON (%v): write one operation on each, such as {"op":"put","key":"a","value":"1"}`, err)
 }
 
 func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
@@ -132,7 +139,9 @@ func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
 
 func checkBatchKey(op wire.BatchOperation, maxValue int64) error {
 	if len(op.Key) == 0 {
-		return wire.Invalid("the key is missing or empty: give key, or key_base64 for bytes that are not text, 1 to %d bytes", wire.MaxKeyBytes)
+		return wire.Invalid(
+			"the key is missing or empty: give key, or key_base64 for bytes that are not text, 1 to %d bytes",
+			wire.MaxKeyBytes)
 	}
 	if err := kv.CheckKey(len(op.Key)); err != nil {
 		return err

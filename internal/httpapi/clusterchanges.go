@@ -144,7 +144,9 @@ func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	if query.Has("slots") && expected != leaving {
-		return wire.Errorf(wire.CodeConflict, "a split of shard %d would now hand over other slots than you named: it may have been split meanwhile", shard)
+		return wire.Errorf(wire.CodeConflict,
+			"a split of shard %d would now hand over other slots than you named: it may have been split meanwhile",
+			shard)
 	}
 	reply, err := h.manager.Shards.StartSplit(req.Context(), shard, leaving)
 	return httpio.ReplyJSON(w, reply, err)

@@ -64,11 +64,15 @@ func TestClientThatSendsAllFirstGetsItsReply(t *testing.T) {
 			{head("PUT /v1/kv/half", len(large)), large, http.StatusRequestEntityTooLarge},
 			{head("POST /v1/kv/half", len(large)), large, http.StatusMethodNotAllowed},
 			{head("PUT /nowhere", len(large)), large, http.StatusNotFound},
-			{head("POST /v1/batch", 17<<20), strings.Repeat(large, 8) + large[:1<<20], http.StatusRequestEntityTooLarge},
+			{
+				head("POST /v1/batch", 17<<20), strings.Repeat(large, 8) + large[:1<<20],
+				http.StatusRequestEntityTooLarge,
+			},
 		} {
 			for _, halfClose := range []bool{true, false} {
 				if got := sendAll(t, address, test.head, test.body, halfClose); got != test.want {
-					t.Errorf("%.20q at %s, half-closed %v: status %d, want %d", test.head, address, halfClose, got, test.want)
+					t.Errorf("%.20q at %s, half-closed %v: status %d, want %d",
+						test.head, address, halfClose, got, test.want)
 				}
 			}
 		}

@@ -36,17 +36,23 @@ func TestDeadlineIsGivenAndShown(t *testing.T) {
 			{"PUT", path, "1", 200, ""},
 			{"POST", "/v1/txn", `{"then":[{"op":"get","key":"other shard: b"},` + line + `]}`, 200, shown},
 		} {
-			if r := c.do(t, request{method: step.method, base: base, path: step.path, body: []byte(step.body)}); r.status != step.status {
+			r := c.do(t, request{method: step.method, base: base, path: step.path, body: []byte(step.body)})
+			if r.status != step.status {
 				t.Fatalf("%+v: %d %s", step, r.status, r.body)
 			}
 			read := c.get(t, base, key)
 			entries, _ := c.list(t, base, "prefix="+key)
 			want, _ := wire.ParseDeadline(step.want)
-			if read.header.Get(wire.HeaderExpiresAt) != step.want || (expiresIn(t, read) == 0) != want.IsZero() || !entries[0].ExpiresAt.Equal(want) || entries[0].TTL != 0 {
+			if read.header.Get(wire.HeaderExpiresAt) != step.want || (expiresIn(t, read) == 0) != want.IsZero() ||
+				!entries[0].ExpiresAt.Equal(want) || entries[0].TTL != 0 {
 				t.Errorf("%+v: %v, %+v", step, read.header, entries[0])
 			}
 		}
-		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: path + "?expires_at=2001-01-01T00:00:00Z"}), 200, wire.Applied)
+		wantStatus(t, c.do(t, request{
+			method: "PUT",
+			base:   base,
+			path:   path + "?expires_at=2001-01-01T00:00:00Z",
+		}), 200, wire.Applied)
 		wantStatus(t, c.get(t, base, key), 404, wire.Applied)
 	}
 }
@@ -75,8 +81,14 @@ func testNoRequestSeesAKeyPastItsDeadline(t *testing.T) {
 		} {
 			time.Sleep(time.Second) // virtual time, for the next hold
 			deadline := time.Now().Add(100 * time.Millisecond)
-			put := c.do(t, request{method: "PUT", base: base, path: path + "?expires_at=" + wire.FormatDeadline(deadline), body: []byte("secret")})
-			if err := leader.Controller().HoldWrites(t.Context(), kv.Hold{ID: "test"}); err != nil || put.status >= 300 {
+			put := c.do(t, request{
+				method: "PUT",
+				base:   base,
+				path:   path + "?expires_at=" + wire.FormatDeadline(deadline),
+				body:   []byte("secret"),
+			})
+			err := leader.Controller().HoldWrites(t.Context(), kv.Hold{ID: "test"})
+			if err != nil || put.status >= 300 {
 				t.Fatal(put.status, err)
 			}
 			time.AfterFunc(200*time.Millisecond, func() { leader.Controller().ReleaseWrites("test") })
@@ -95,7 +107,11 @@ func TestListingOfOtherKeysNeedsNoEntryAtADeadline(t *testing.T) {
 		c := memoryCluster(t, 1, 1)
 		leader := c.leader(t, 0)
 		base, deadline := c.base(leader), time.Now().Add(100*time.Millisecond)
-		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: keyPath("code") + "?expires_at=" + wire.FormatDeadline(deadline)}), 201, wire.Applied)
+		wantStatus(t, c.do(t, request{
+			method: "PUT",
+			base:   base,
+			path:   keyPath("code") + "?expires_at=" + wire.FormatDeadline(deadline),
+		}), 201, wire.Applied)
 		if err := leader.Controller().HoldWrites(t.Context(), kv.Hold{ID: "test"}); err != nil {
 			t.Fatal(err)
 		}

@@ -68,8 +68,10 @@ func (d *description) find(method, escaped string) string {
 func (d *description) check(t *testing.T, q request, r reply) {
 	t.Helper()
 	outcome := wire.Outcome(r.header.Get(wire.HeaderOutcome))
-	if !outcome.Valid() || r.header.Get(wire.HeaderRequestID) == "" || r.status == http.StatusMisdirectedRequest || r.header.Get(wire.HeaderLeader) != "" {
-		t.Errorf("%s %s: reply %d with outcome %q, request id %q, leader %q", q.method, q.path, r.status, outcome, r.header.Get(wire.HeaderRequestID), r.header.Get(wire.HeaderLeader))
+	if !outcome.Valid() || r.header.Get(wire.HeaderRequestID) == "" || r.status == http.StatusMisdirectedRequest ||
+		r.header.Get(wire.HeaderLeader) != "" {
+		t.Errorf("%s %s: reply %d with outcome %q, request id %q, leader %q",
+			q.method, q.path, r.status, outcome, r.header.Get(wire.HeaderRequestID), r.header.Get(wire.HeaderLeader))
 	}
 	kind := r.header.Get("Content-Type")
 	isValue := kind == "application/octet-stream"
@@ -84,7 +86,8 @@ func (d *description) check(t *testing.T, q request, r reply) {
 		return
 	}
 	if err := d.conforms(q, r, path); err != nil {
-		t.Errorf("%s %s: reply %d does not conform to the description: %v\nheaders %v\nbody %.500s", q.method, q.path, r.status, err, r.header, r.body)
+		t.Errorf("%s %s: reply %d does not conform to the description: %v\nheaders %v\nbody %.500s",
+			q.method, q.path, r.status, err, r.header, r.body)
 	}
 	d.checkHeaders(t, q, r, item.GetOperation(q.method))
 }
@@ -98,8 +101,10 @@ func (d *description) checkUnknown(t *testing.T, q request, r reply, pathKnown b
 	if q.method == http.MethodOptions && pathKnown && r.status == http.StatusNoContent && r.header.Get("Allow") != "" {
 		return
 	}
-	if r.status != want || r.header.Get("Content-Type") != wire.ContentTypeProblem || (pathKnown && r.header.Get("Allow") == "") {
-		t.Errorf("%s %s: reply %d %v, want %d with a problem body and, if 405, Allow", q.method, q.path, r.status, r.header, want)
+	if r.status != want || r.header.Get("Content-Type") != wire.ContentTypeProblem ||
+		(pathKnown && r.header.Get("Allow") == "") {
+		t.Errorf("%s %s: reply %d %v, want %d with a problem body and, if 405, Allow",
+			q.method, q.path, r.status, r.header, want)
 	}
 }
 
@@ -110,7 +115,13 @@ func (d *description) conforms(q request, r reply, path string) error {
 	if err != nil {
 		return err
 	}
-	route := &routers.Route{Spec: d.spec, Path: path, PathItem: item, Method: q.method, Operation: item.GetOperation(q.method)}
+	route := &routers.Route{
+		Spec:      d.spec,
+		Path:      path,
+		PathItem:  item,
+		Method:    q.method,
+		Operation: item.GetOperation(q.method),
+	}
 	validate := func(body []byte, contentType string) error {
 		header := r.header.Clone()
 		if contentType != "" {
@@ -143,10 +154,11 @@ const ndjson = "application/x-ndjson"
 func init() {
 	// Each line is handed over for itself, so a line is JSON.
 	openapi3filter.RegisterBodyDecoder(ndjson, openapi3filter.JSONBodyDecoder)
-	openapi3filter.RegisterBodyDecoder("application/yaml", func(body io.Reader, _ http.Header, _ *openapi3.SchemaRef, _ openapi3filter.EncodingFn) (any, error) {
-		text, err := io.ReadAll(body)
-		return string(text), err
-	})
+	openapi3filter.RegisterBodyDecoder("application/yaml",
+		func(body io.Reader, _ http.Header, _ *openapi3.SchemaRef, _ openapi3filter.EncodingFn) (any, error) {
+			text, err := io.ReadAll(body)
+			return string(text), err
+		})
 }
 
 // checkHeaders checks that a reply has no Kvorum header that the description does not list.
@@ -169,7 +181,8 @@ func (d *description) checkHeaders(t *testing.T, q request, r reply, operation *
 			found = found || http.CanonicalHeaderKey(listed) == name
 		}
 		if !found {
-			t.Errorf("%s %s: reply %d carries %s, which the description does not list there", q.method, q.path, r.status, name)
+			t.Errorf("%s %s: reply %d carries %s, which the description does not list there",
+				q.method, q.path, r.status, name)
 		}
 	}
 }

@@ -41,7 +41,15 @@ func startRouter(t *testing.T, cfg shardrouter.Config) (*shardrouter.Router, str
 }
 
 func fakeTable(version uint64, owner func(slot int) wire.Shard, shards map[wire.Shard][]wire.Member) wire.Table {
-	table := wire.Table{Cluster: "fake", Epoch: 1, Version: version, SlotFunction: "last-byte", ShardCount: 2, Slots: make([]wire.Shard, 256), Shards: shards}
+	table := wire.Table{
+		Cluster:      "fake",
+		Epoch:        1,
+		Version:      version,
+		SlotFunction: "last-byte",
+		ShardCount:   2,
+		Slots:        make([]wire.Shard, 256),
+		Shards:       shards,
+	}
 	for slot := range table.Slots {
 		table.Slots[slot] = owner(slot)
 	}
@@ -67,8 +75,12 @@ func testWithoutTableRepliesAreNotReady(t *testing.T) {
 	base := runRouter(t, shardrouter.Config{Seeds: []string{"127.0.0.1:1"}})
 	spec := loadDescription(t)
 	for _, q := range []request{
-		{method: "PUT", base: base, path: "/v1/kv/x", body: []byte("v")}, {method: "GET", base: base, path: "/v1/kv/x"}, {method: "GET", base: base, path: "/v1/kv"},
-		{method: "GET", base: base, path: "/v1/operations/x"}, {method: "POST", base: base, path: "/v1/batch", body: []byte(`{"op":"get","key":"x"}`)}, {method: "GET", base: base, path: "/v1/health/ready"},
+		{method: "PUT", base: base, path: "/v1/kv/x", body: []byte("v")},
+		{method: "GET", base: base, path: "/v1/kv/x"},
+		{method: "GET", base: base, path: "/v1/kv"},
+		{method: "GET", base: base, path: "/v1/operations/x"},
+		{method: "POST", base: base, path: "/v1/batch", body: []byte(`{"op":"get","key":"x"}`)},
+		{method: "GET", base: base, path: "/v1/health/ready"},
 	} {
 		r, err := (&cluster{}).try(q)
 		if err != nil {

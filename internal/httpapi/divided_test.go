@@ -25,7 +25,11 @@ func profileKey(n int) string { return fmt.Sprintf("user:%d:profile", n) }
 func putProfiles(round int) (batch []wire.BatchOperation) {
 	for n := range profiles {
 		batch = append(batch, wire.BatchOperation{
-			Op: "put", Key: []byte(profileKey(n)), Value: fmt.Append(nil, round), IdempotencyKey: "stream", IdempotencyNumber: uint64(round*profiles + n + 1),
+			Op:                "put",
+			Key:               []byte(profileKey(n)),
+			Value:             fmt.Append(nil, round),
+			IdempotencyKey:    "stream",
+			IdempotencyNumber: uint64(round*profiles + n + 1),
 		})
 	}
 	return batch
@@ -39,7 +43,8 @@ func splitBy(t *testing.T, admin *client.Client, shard wire.Shard, by wire.Split
 		t.Fatal(err)
 	}
 	eventually(t, "the split ends", func() error {
-		if table, err := admin.Table(t.Context()); err != nil || !table.HasKeys(reply.NewShard) || len(table.Splits) > 0 {
+		table, err := admin.Table(t.Context())
+		if err != nil || !table.HasKeys(reply.NewShard) || len(table.Splits) > 0 {
 			return fmt.Errorf("%v, %v", table.Splits, err)
 		}
 		return nil
@@ -69,7 +74,12 @@ func TestKeysThatEndAlikeAreSpreadWhileClientsWrite(t *testing.T) {
 		const rounds = 30
 		c := memoryCluster(t, 1, 3)
 		admin := connectInMemory(t, c.front())
-		once := request{method: http.MethodPut, base: c.front(), path: keyPath("once"), header: map[string]string{wire.HeaderIdempotencyKey: "once"}}
+		once := request{
+			method: http.MethodPut,
+			base:   c.front(),
+			path:   keyPath("once"),
+			header: map[string]string{wire.HeaderIdempotencyKey: "once"},
+		}
 		first := c.do(t, once)
 		c.batch(t, c.front(), putProfiles(0))
 		changes := watch(t, admin, client.WatchOptions{Prefix: "user:", FromNow: true})
@@ -89,7 +99,8 @@ func TestKeysThatEndAlikeAreSpreadWhileClientsWrite(t *testing.T) {
 		}
 		writing.Wait()
 		c.wantEvenShards(t, admin, 4)
-		if again := c.do(t, once); again.status != first.status || again.header.Get("ETag") != first.header.Get("ETag") {
+		again := c.do(t, once)
+		if again.status != first.status || again.header.Get("ETag") != first.header.Get("ETag") {
 			t.Errorf("a repeated write got %d %s", again.status, again.header.Get("ETag"))
 		}
 		if found, err := admin.Operation(t.Context(), "once"); err != nil || found.Status != first.status {
@@ -107,7 +118,8 @@ func wantEachRoundOnce(changes *watched, rounds int) {
 	for left := rounds * profiles; left > 0; left-- {
 		event, err, _ := changes.next()
 		if seen[event.Item.Key]++; err != nil || string(event.Item.Value) != fmt.Sprint(seen[event.Item.Key]) {
-			changes.t.Errorf("change %d of %s is to %s (%v)", seen[event.Item.Key], event.Item.Key, event.Item.Value, err)
+			changes.t.Errorf("change %d of %s is to %s (%v)",
+				seen[event.Item.Key], event.Item.Key, event.Item.Value, err)
 			return
 		}
 	}
@@ -134,7 +146,8 @@ func (c *cluster) wantAllProfiles(t *testing.T) {
 	listed, _ := c.list(t, c.front(), "prefix=user:&limit=1000")
 	saved, _ := readArchive(t, c.do(t, request{method: http.MethodGet, base: c.front(), path: "/v1/backup"}).body)
 	deleted := c.do(t, request{method: http.MethodDelete, base: c.front(), path: "/v1/kv?prefix=user:"})
-	if len(listed) != profiles || len(saved) != profiles+1 || !strings.Contains(string(deleted.body), fmt.Sprint(`"deleted":`, profiles)) {
+	if len(listed) != profiles || len(saved) != profiles+1 ||
+		!strings.Contains(string(deleted.body), fmt.Sprint(`"deleted":`, profiles)) {
 		t.Errorf("%d keys are listed, %d are in a backup, and a delete says %s", len(listed), len(saved), deleted.body)
 	}
 }
@@ -156,7 +169,8 @@ func TestSplitByLoadSeparatesBusyKeys(t *testing.T) {
 			})
 		}
 		wantRefusal := func(reason string) {
-			if _, err := admin.SplitShardBy(ctx, 0, wire.ByLoad); !errors.Is(err, client.ErrConflict) || !strings.Contains(err.Error(), reason) {
+			_, err := admin.SplitShardBy(ctx, 0, wire.ByLoad)
+			if !errors.Is(err, client.ErrConflict) || !strings.Contains(err.Error(), reason) {
 				t.Fatalf("got %v, want %q", err, reason)
 			}
 		}
@@ -166,7 +180,8 @@ func TestSplitByLoadSeparatesBusyKeys(t *testing.T) {
 		atFollower := connectInMemory(t, c.base(c.follower(t, 0)))
 		keepBusy(func() { _, _ = atFollower.Get(ctx, profileKey(2)) })
 		splitBy(t, admin, 0, wire.ByLoad)
-		if c.get(t, c.front(), profileKey(1)).header.Get(wire.HeaderShard) == c.get(t, c.front(), profileKey(2)).header.Get(wire.HeaderShard) {
+		if c.get(t, c.front(), profileKey(1)).header.Get(
+			wire.HeaderShard) == c.get(t, c.front(), profileKey(2)).header.Get(wire.HeaderShard) {
 			t.Error("one shard still has both keys")
 		}
 	})
@@ -180,7 +195,12 @@ func TestOldOwnerOfADividedSlotExecutesItsPartOfASequence(t *testing.T) {
 		splitBy(t, connectInMemory(t, c.front()), 0, wire.BySize)
 		var requests []*kv.Request
 		for n := range profiles {
-			requests = append(requests, &kv.Request{Operation: kv.Put, Key: []byte(profileKey(n)), IdempotencyKey: "other", IdempotencyNumber: uint64(n + 1)})
+			requests = append(requests, &kv.Request{
+				Operation:         kv.Put,
+				Key:               []byte(profileKey(n)),
+				IdempotencyKey:    "other",
+				IdempotencyNumber: uint64(n + 1),
+			})
 		}
 		parent := c.nodes()[0].Replicas().Get(0)
 		results, err := parent.ExecuteBatch(t.Context(), requests, kv.BatchOptions{})
@@ -191,7 +211,8 @@ func TestOldOwnerOfADividedSlotExecutesItsPartOfASequence(t *testing.T) {
 		moved := store.WholeSlots('e').Without(parent.Controller().View().Buckets())
 		for _, req := range requests {
 			reply, err := results.Next()
-			if hasMoved := moved.Has(store.BucketOf(req.Key)); hasMoved != (err != nil) || reply.Code != "" || hasMoved && wire.AsError(err).Moved != moved.String() {
+			hasMoved := moved.Has(store.BucketOf(req.Key))
+			if hasMoved != (err != nil) || reply.Code != "" || (hasMoved && wire.AsError(err).Moved != moved.String()) {
 				t.Fatalf("%s got %q, %#v; the new shard has %v", req.Key, reply.Code, err, moved)
 			}
 		}

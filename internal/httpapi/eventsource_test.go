@@ -26,7 +26,8 @@ func TestEventSourceGetsTemporaryErrorsAsEvents(t *testing.T) {
 		req.Header.Set("Accept", c.accept)
 		withoutNodes.ServeHTTP(w, req)
 		h := w.Header()
-		if w.Code != c.status || h.Get("Content-Type") != c.kind+"; charset=utf-8" || h.Get(wire.HeaderOutcome) != string(wire.NotApplied) || !strings.HasPrefix(w.Body.String(), c.body) {
+		if w.Code != c.status || h.Get("Content-Type") != c.kind+"; charset=utf-8" ||
+			h.Get(wire.HeaderOutcome) != string(wire.NotApplied) || !strings.HasPrefix(w.Body.String(), c.body) {
 			t.Errorf("%+v: %d %v %s", c, w.Code, h, w.Body)
 		}
 	}
@@ -34,7 +35,13 @@ func TestEventSourceGetsTemporaryErrorsAsEvents(t *testing.T) {
 
 func TestOnlyNamedOriginsReadReplies(t *testing.T) {
 	r := withoutCluster(httpapi.Config{AllowedHosts: []string{"app.example", "localhost", "*"}})
-	for origin, want := range map[string]bool{"https://app.example": true, "https://app.example:1": false, "https://evil.example": false, "http://localhost": false, "null": false} {
+	for origin, want := range map[string]bool{
+		"https://app.example":   true,
+		"https://app.example:1": false,
+		"https://evil.example":  false,
+		"http://localhost":      false,
+		"null":                  false,
+	} {
 		for _, method := range []string{http.MethodGet, http.MethodOptions} {
 			w, req := httptest.NewRecorder(), httptest.NewRequest(method, "/v1/openapi.yaml", nil)
 			req.Header.Set("Origin", origin)
@@ -43,10 +50,12 @@ func TestOnlyNamedOriginsReadReplies(t *testing.T) {
 			if (h.Get("Access-Control-Allow-Origin") != "") != want || (w.Code < 300) != want {
 				t.Errorf("%s from %s: %d %v", method, origin, w.Code, h)
 			}
-			if want && method == http.MethodOptions && !strings.Contains(h.Get("Access-Control-Allow-Headers"), wire.HeaderCluster) {
+			if want && method == http.MethodOptions &&
+				!strings.Contains(h.Get("Access-Control-Allow-Headers"), wire.HeaderCluster) {
 				t.Errorf("%s cannot name its cluster: %v", origin, h)
 			}
-			if h.Get("Access-Control-Allow-Credentials") != "" || strings.Contains(h.Get("Access-Control-Allow-Headers"), "Console") {
+			if h.Get("Access-Control-Allow-Credentials") != "" ||
+				strings.Contains(h.Get("Access-Control-Allow-Headers"), "Console") {
 				t.Errorf("%s may use the cookie of the console: %v", origin, h)
 			}
 		}

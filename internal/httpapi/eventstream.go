@@ -77,7 +77,8 @@ func tokenOfURL(req *http.Request) string {
 // temporary. Such an error is sent as an event with status 200, so that the EventSource reconnects.
 func eventSourceShouldRetry(req *http.Request, failed *wire.Error) bool {
 	status := wire.Codes[failed.Code].Status
-	isTemporary := status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusMisdirectedRequest
+	isTemporary := status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
+		status == http.StatusMisdirectedRequest
 	return isTemporary && wire.IsOfEventSource(req) && (req.URL.Path == wire.PathWatch || req.URL.Path == pathOverview)
 }
 

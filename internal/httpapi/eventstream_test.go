@@ -26,9 +26,13 @@ func (r *pieceRecorder) Write(p []byte) (int, error) {
 func TestLargeEventIsWrittenInPieces(t *testing.T) {
 	text, binary := bytes.Repeat([]byte("long line\n"), 10<<10), bytes.Repeat([]byte{0xff}, 100<<10)
 	for name, event := range map[string]wire.KeyEvent{
-		"created":  {Entry: wire.Entry{Key: []byte("k"), Value: text, Revision: 2, TTL: 5}, HasValue: true},
-		"replaced": {Entry: wire.Entry{Key: []byte{0xff}, Value: binary, Revision: 2}, HasValue: true, Previous: &wire.Entry{Revision: 1}},
-		"deleted":  {Entry: wire.Entry{Key: []byte("k"), Revision: 2}, Previous: &wire.Entry{Value: text, Revision: 1}},
+		"created": {Entry: wire.Entry{Key: []byte("k"), Value: text, Revision: 2, TTL: 5}, HasValue: true},
+		"replaced": {
+			Entry:    wire.Entry{Key: []byte{0xff}, Value: binary, Revision: 2},
+			HasValue: true,
+			Previous: &wire.Entry{Revision: 1},
+		},
+		"deleted": {Entry: wire.Entry{Key: []byte("k"), Revision: 2}, Previous: &wire.Entry{Value: text, Revision: 1}},
 	} {
 		w := &pieceRecorder{ResponseRecorder: httptest.NewRecorder()}
 		stream := newEventStream(w)
@@ -38,7 +42,8 @@ func TestLargeEventIsWrittenInPieces(t *testing.T) {
 		data, rest, _ := strings.Cut(strings.TrimPrefix(w.Body.String(), "event: put\nid: 7\ndata: "), "\n")
 		whole, _ := json.Marshal(event)
 		var got, want map[string]any
-		if json.Unmarshal([]byte(data), &got) != nil || json.Unmarshal(whole, &want) != nil || !reflect.DeepEqual(got, want) || rest != "\n" {
+		if json.Unmarshal([]byte(data), &got) != nil || json.Unmarshal(whole, &want) != nil ||
+			!reflect.DeepEqual(got, want) || rest != "\n" {
 			t.Errorf("%s: got %.100s, want %.100s", name, w.Body, whole)
 		}
 	}

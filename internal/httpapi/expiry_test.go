@@ -25,7 +25,9 @@ func expiresIn(t *testing.T, r reply) time.Duration {
 
 // basesOf are a router, the leader and a follower of a shard, and a node of another shard.
 func (c *cluster) basesOf(t *testing.T, shard wire.Shard) []string {
-	return []string{c.front(), c.base(c.leader(t, shard)), c.base(c.follower(t, shard)), c.base(c.leader(t, (shard+1)%3))}
+	return []string{
+		c.front(), c.base(c.leader(t, shard)), c.base(c.follower(t, shard)), c.base(c.leader(t, (shard+1)%3)),
+	}
 }
 
 func TestExpiryIsSetKeptAndRemoved(t *testing.T) {
@@ -46,7 +48,9 @@ func TestExpiryIsSetKeptAndRemoved(t *testing.T) {
 			t.Helper()
 			entries, _ := c.list(t, base, "prefix="+key)
 			for what, got := range map[string]time.Duration{
-				"write": expiresIn(t, r), "read": expiresIn(t, c.get(t, base, key)), "head": expiresIn(t, c.do(t, request{method: "HEAD", base: base, path: path})),
+				"write":   expiresIn(t, r),
+				"read":    expiresIn(t, c.get(t, base, key)),
+				"head":    expiresIn(t, c.do(t, request{method: "HEAD", base: base, path: path})),
 				"listing": time.Duration(entries[0].TTL) * time.Millisecond,
 			} {
 				if (got == 0) != (want == 0) || got > want || want-got > 10*time.Minute {
@@ -73,7 +77,11 @@ func TestExpiredKeyIsGone(t *testing.T) {
 	for i, base := range c.basesOf(t, 1) {
 		key := fmt.Sprintf("soon/%d/a", i)
 		sent := time.Now()
-		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: keyPath(key) + "?ttl=" + ttl.String()}), 201, wire.Applied)
+		wantStatus(t, c.do(t, request{
+			method: "PUT",
+			base:   base,
+			path:   keyPath(key) + "?ttl=" + ttl.String(),
+		}), 201, wire.Applied)
 		eventually(t, "the key expires", func() error {
 			if r := c.get(t, base, key); r.status != 404 {
 				return fmt.Errorf("it is there, and expires in %s", expiresIn(t, r))
@@ -112,13 +120,23 @@ func TestIncrementsAreCountedOnce(t *testing.T) {
 			t.Errorf("a repeated increment: %v", first.header)
 		}
 		increment("", "", "-9")
-		reused := c.do(t, request{method: "POST", base: base, path: path + "/increment?by=6", header: map[string]string{"Idempotency-Key": fmt.Sprintf("count-a-%d", i)}})
+		reused := c.do(t, request{
+			method: "POST",
+			base:   base,
+			path:   path + "/increment?by=6",
+			header: map[string]string{"Idempotency-Key": fmt.Sprintf("count-a-%d", i)},
+		})
 		wantStatus(t, reused, 422, wire.NotApplied)
 		done := c.do(t, request{method: "GET", base: base, path: fmt.Sprintf("/v1/operations/count-a-%d", i)})
 		wantStatus(t, done, 200, wire.Applied)
 
 		c.do(t, request{method: "PUT", base: base, path: path, body: []byte("9223372036854775800")})
-		for query, code := range map[string]wire.Code{"?max=0": wire.CodeNumberRange, "?by=-1&min=9223372036854775800": wire.CodeNumberRange, "?by=8": wire.CodeNumberRange, "?by=9223372036854775807": wire.CodeNumberRange} {
+		for query, code := range map[string]wire.Code{
+			"?max=0":                         wire.CodeNumberRange,
+			"?by=-1&min=9223372036854775800": wire.CodeNumberRange,
+			"?by=8":                          wire.CodeNumberRange,
+			"?by=9223372036854775807":        wire.CodeNumberRange,
+		} {
 			r := c.do(t, request{method: "POST", base: base, path: path + "/increment" + query})
 			wantStatus(t, r, 409, wire.NotApplied)
 			if p := problemIn(t, r); p.Code != code {
@@ -128,7 +146,12 @@ func TestIncrementsAreCountedOnce(t *testing.T) {
 		increment("?by=7", "", "9223372036854775807")
 		c.do(t, request{method: "PUT", base: base, path: path, body: []byte("7 apples")})
 		for range 2 { // the refusal is remembered, too
-			r := c.do(t, request{method: "POST", base: base, path: path + "/increment", header: map[string]string{"Idempotency-Key": fmt.Sprintf("count-c-%d", i)}})
+			r := c.do(t, request{
+				method: "POST",
+				base:   base,
+				path:   path + "/increment",
+				header: map[string]string{"Idempotency-Key": fmt.Sprintf("count-c-%d", i)},
+			})
 			wantStatus(t, r, 409, wire.NotApplied)
 			if p := problemIn(t, r); p.Code != wire.CodeNotANumber {
 				t.Errorf("%+v", p)
@@ -142,7 +165,9 @@ func TestKeysMayEndLikeActions(t *testing.T) {
 	c := sharedCluster(t)
 	for i, base := range c.bases() {
 		key := fmt.Sprintf("action/%d", i)
-		for _, path := range []string{"/v1/kv/" + key + "/increment", keyPath(key + "/increment"), "/v1/kv/" + key + "%2Fincrement"} {
+		for _, path := range []string{
+			"/v1/kv/" + key + "/increment", keyPath(key + "/increment"), "/v1/kv/" + key + "%2Fincrement",
+		} {
 			c.do(t, request{method: "PUT", base: base, path: path, body: []byte("7")})
 			if r := c.do(t, request{method: "POST", base: base, path: path + "/increment"}); string(r.body) != "8" {
 				t.Errorf("POST %s/increment: %d %s", path, r.status, r.body)
@@ -162,7 +187,13 @@ func TestBatchLinesExpireAndIncrement(t *testing.T) {
 		c.do(t, request{method: "DELETE", base: base, path: keyPath(string(key))})
 		results := c.batch(t, base, []wire.BatchOperation{
 			{Op: "increment", Key: key, By: 3, TTL: 3_600_000},
-			{Op: "increment", Key: key, By: -5, TTL: 7_200_000, IdempotencyKey: wire.HeaderIdempotencyKey + base[len(base)-5:]},
+			{
+				Op:             "increment",
+				Key:            key,
+				By:             -5,
+				TTL:            7_200_000,
+				IdempotencyKey: wire.HeaderIdempotencyKey + base[len(base)-5:],
+			},
 			{Op: "expiry", Key: key, IfPresent: true, TTL: 60_000_000},
 			{Op: "get", Key: key},
 			{Op: "put", Key: key, Value: []byte("no number"), TTL: 3_600_000},
@@ -198,7 +229,10 @@ func TestPrefixIsDeleted(t *testing.T) {
 			rows[fmt.Sprintf("many/\x80%d%c", i, i)] = "v" // no text: where a piece ends must survive JSON
 		}
 		c.putAll(t, rows)
-		for _, want := range []string{fmt.Sprintf(`{"deleted":%d,"complete":true}`, count), `{"deleted":0,"complete":true}`} {
+		for _, want := range []string{
+			fmt.Sprintf(`{"deleted":%d,"complete":true}`, count),
+			`{"deleted":0,"complete":true}`,
+		} {
 			r := c.do(t, request{method: "DELETE", base: base, path: "/v1/kv?prefix=many%2F"})
 			wantStatus(t, r, 200, wire.Applied)
 			if string(r.body) != want+"\n" {

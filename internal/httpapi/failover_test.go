@@ -40,7 +40,13 @@ func startWriters(c *cluster, bases []string) *writers {
 }
 
 func (w *writers) write(base, key string) {
-	r, err := w.c.try(request{method: "PUT", base: base, path: keyPath(key), body: []byte(key), header: map[string]string{"If-None-Match": "*"}})
+	r, err := w.c.try(request{
+		method: "PUT",
+		base:   base,
+		path:   keyPath(key),
+		body:   []byte(key),
+		header: map[string]string{"If-None-Match": "*"},
+	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	outcome := wire.Outcome(r.header.Get(wire.HeaderOutcome))
@@ -72,7 +78,8 @@ func (w *writers) check(t *testing.T, base string) {
 			}
 		}
 	}
-	t.Logf("applied %d, not applied %d, unknown %d", len(w.by[wire.Applied]), len(w.by[wire.NotApplied]), len(w.by[wire.Unknown]))
+	t.Logf("applied %d, not applied %d, unknown %d",
+		len(w.by[wire.Applied]), len(w.by[wire.NotApplied]), len(w.by[wire.Unknown]))
 }
 
 // TestTransferUnderLoadCausesNoErrors: clients see delays, but no errors, when the leadership is
@@ -83,10 +90,16 @@ func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
 	for range 6 {
 		before, leader := w.count(), c.leader(t, 0)
 		to := c.follower(t, 0).Controller().Node()
-		r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"to":"` + to + `"}`)})
+		r := c.do(t, request{
+			method: "POST",
+			base:   c.front(),
+			path:   "/v1/cluster/shards/0/transfer-leader",
+			body:   []byte(`{"to":"` + to + `"}`),
+		})
 		wantStatus(t, r, 200, wire.Applied)
 		var reply wire.TransferReply
-		if err := json.Unmarshal(r.body, &reply); err != nil || reply.Leader != to || reply.From != leader.Controller().Node() {
+		err := json.Unmarshal(r.body, &reply)
+		if err != nil || reply.Leader != to || reply.From != leader.Controller().Node() {
 			t.Fatalf("%s, want from %s to %s", r.body, leader.Controller().Node(), to)
 		}
 		eventually(t, "writes go on", func() error {

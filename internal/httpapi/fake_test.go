@@ -76,7 +76,14 @@ func newFakeNode(t *testing.T, id string, shard wire.Shard) *fakeNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &fakeNode{id: id, shard: shard, address: l.Addr().String(), role: "follower", term: 1, other: map[string]http.HandlerFunc{}}
+	n := &fakeNode{
+		id:      id,
+		shard:   shard,
+		address: l.Addr().String(),
+		role:    "follower",
+		term:    1,
+		other:   map[string]http.HandlerFunc{},
+	}
 	n.serve(l)
 	t.Cleanup(n.stop)
 	return n
@@ -87,12 +94,22 @@ func (n *fakeNode) serve(l net.Listener) {
 		return peer.Identity{Cluster: "fake", Shard: n.shard, Node: n.id, Disk: "d" + n.id}
 	}, nil, nil)
 	var unused struct{ kv.Node }
-	n.keys = rpc.NewServer(rpc.ServerConfig{Routing: unused, Manager: unused, MaxValueBytes: wire.MaxValueBytes,
-		RequestTimeout: time.Hour, MaxRequests: 1 << 20, Budget: budget.New(1 << 30), Registerer: prometheus.NewRegistry()})
+	n.keys = rpc.NewServer(rpc.ServerConfig{
+		Routing:        unused,
+		Manager:        unused,
+		MaxValueBytes:  wire.MaxValueBytes,
+		RequestTimeout: time.Hour,
+		MaxRequests:    1 << 20,
+		Budget:         budget.New(1 << 30),
+		Registerer:     prometheus.NewRegistry(),
+	})
 	n.keys.Add(kv.Target{Shard: n.shard, Replica: fakeReplica{node: n}, Admin: struct{ kv.ReplicaAdmin }{}})
-	n.http = &http.Server{Handler: http.HandlerFunc(n.handle), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(ctx, connectionKey{}, c)
-	}}
+	n.http = &http.Server{
+		Handler: http.HandlerFunc(n.handle),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, connectionKey{}, c)
+		},
+	}
 	go n.http.Serve(n.server.API())
 }
 
@@ -107,7 +124,16 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 	role, term, members, table, key, other := n.role, n.term, n.members, n.table, n.key, n.other[r.URL.Path]
 	n.mu.Unlock()
 	w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
-	status := wire.NodeStatus{Node: n.id, Cluster: "fake", Shard: n.shard, Role: role, Term: term, Members: members, Ready: true, Disk: "ok"}
+	status := wire.NodeStatus{
+		Node:    n.id,
+		Cluster: "fake",
+		Shard:   n.shard,
+		Role:    role,
+		Term:    term,
+		Members: members,
+		Ready:   true,
+		Disk:    "ok",
+	}
 	switch {
 	case r.URL.Path == "/v1/shard/status":
 		_ = json.NewEncoder(w).Encode(status)
@@ -151,12 +177,26 @@ func (f fakeReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, er
 		}
 	}()
 	n, answer := f.node, httptest.NewRecorder()
-	n.handle(answer, httptest.NewRequestWithContext(ctx, strings.ToUpper(req.Operation.String()), keyPath(string(req.Key)), nil))
+	n.handle(answer,
+		httptest.NewRequestWithContext(ctx, strings.ToUpper(req.Operation.String()), keyPath(string(req.Key)), nil))
 	if p := (wire.Problem{}); json.Unmarshal(answer.Body.Bytes(), &p) == nil {
 		return kv.Reply{}, &wire.Error{Code: p.Code, Detail: p.Detail, Leader: answer.Header().Get(wire.HeaderLeader)}
 	}
-	reply := kv.Reply{Outcome: wire.Applied, Revision: 3, Body: io.NopCloser(answer.Body), Size: max(0, answer.Result().ContentLength),
-		Receipt: wire.Receipt{Node: n.id, Shard: n.shard, Epoch: 1, Term: 1, Index: 7, Consistency: wire.Linearizable, AtLeader: true}}
+	reply := kv.Reply{
+		Outcome:  wire.Applied,
+		Revision: 3,
+		Body:     io.NopCloser(answer.Body),
+		Size:     max(0, answer.Result().ContentLength),
+		Receipt: wire.Receipt{
+			Node:        n.id,
+			Shard:       n.shard,
+			Epoch:       1,
+			Term:        1,
+			Index:       7,
+			Consistency: wire.Linearizable,
+			AtLeader:    true,
+		},
+	}
 	if reply.Size <= int64(answer.Body.Len()) { // else it stands for a value that is cut
 		reply.Value, reply.Body = answer.Body.Bytes()[:reply.Size], nil
 	}

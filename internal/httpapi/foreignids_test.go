@@ -33,13 +33,18 @@ func TestCursorsAreChecked(t *testing.T) {
 		t.Fatalf("%v, %+v", keys, end)
 	}
 	for _, base := range c.bases() { // any node takes it
-		if keys, end := c.listed(t, base, "prefix=hand/&cursor="+end.Cursor); fmt.Sprint(keys) != "[hand/ab hand/b]" || end.Cursor != "" {
+		keys, end := c.listed(t, base, "prefix=hand/&cursor="+end.Cursor)
+		if fmt.Sprint(keys) != "[hand/ab hand/b]" || end.Cursor != "" {
 			t.Errorf("%s went on with %v, %+v", base, keys, end)
 		}
 	}
 	refuse := func(prefix, cursor, says string) {
 		t.Helper()
-		r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/kv?prefix=" + prefix + "&cursor=" + url.QueryEscape(cursor)})
+		r := c.do(t, request{
+			method: "GET",
+			base:   c.front(),
+			path:   "/v1/kv?prefix=" + prefix + "&cursor=" + url.QueryEscape(cursor),
+		})
 		if r.status != 400 || !strings.Contains(string(r.body), says) || !strings.Contains(string(r.body), "leave") {
 			t.Errorf("cursor %q: %d %.300s", cursor, r.status, r.body)
 		}
@@ -65,7 +70,13 @@ func TestQuotedIdempotencyKeyIsTheSame(t *testing.T) {
 		replayed := ""
 		for _, base := range c.bases() {
 			for _, value := range []string{`"` + key + `"`, wire.FormatIdempotencyKey(key)} {
-				r := c.do(t, request{method: "PUT", base: base, path: fmt.Sprintf("/v1/kv/quoted%d", i), body: []byte("v"), header: map[string]string{wire.HeaderIdempotencyKey: value}})
+				r := c.do(t, request{
+					method: "PUT",
+					base:   base,
+					path:   fmt.Sprintf("/v1/kv/quoted%d", i),
+					body:   []byte("v"),
+					header: map[string]string{wire.HeaderIdempotencyKey: value},
+				})
 				wantStatus(t, r, 201, wire.Applied)
 				if got := r.header.Get(wire.HeaderReplayed); got != replayed {
 					t.Errorf("%s with %s at %s: replayed %q, want %q", key, value, base, got, replayed)
@@ -73,12 +84,25 @@ func TestQuotedIdempotencyKeyIsTheSame(t *testing.T) {
 				replayed = "true"
 			}
 		}
-		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/" + url.PathEscape(key)}), 200, wire.Applied)
+		wantStatus(t, c.do(t, request{
+			method: "GET",
+			base:   c.front(),
+			path:   "/v1/operations/" + url.PathEscape(key),
+		}), 200, wire.Applied)
 	}
 }
 
 func TestAllowedHostNamesAreChecked(t *testing.T) {
-	for name, ok := range map[string]bool{"kv.example.org": true, "kv.example.org:8443": true, "*": true, "": false, "http://kv.example.org": false, "a/b": false, "a b": false, "a:b:c": false} {
+	for name, ok := range map[string]bool{
+		"kv.example.org":        true,
+		"kv.example.org:8443":   true,
+		"*":                     true,
+		"":                      false,
+		"http://kv.example.org": false,
+		"a/b":                   false,
+		"a b":                   false,
+		"a:b:c":                 false,
+	} {
 		if err := httpapi.CheckHostNames([]string{name}); (err == nil) != ok {
 			t.Errorf("%q: %v", name, err)
 		}
@@ -112,7 +136,11 @@ func TestClustersOfOneNameAreDistinguished(t *testing.T) {
 	_, end := other.list(t, other.front(), "prefix=same/&limit=1")
 	cursor = end.Cursor
 	for _, base := range other.bases() {
-		wantStatus(t, other.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor}), 200, wire.Applied)
+		wantStatus(t, other.do(t, request{
+			method: "GET",
+			base:   base,
+			path:   "/v1/kv?prefix=same/&cursor=" + cursor,
+		}), 200, wire.Applied)
 	}
 	for _, base := range c.bases() {
 		r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor})

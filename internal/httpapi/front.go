@@ -65,7 +65,8 @@ func (s *Server) checkRequest(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	if strings.IndexByte(req.RequestURI, '#') >= 0 {
-		return wire.Invalid("the address has a #, which starts a URL fragment and must not be sent: write %%23 for a key with this character")
+		return wire.Invalid("the address has a #, which starts a URL fragment and must not be sent: " +
+			"write %%23 for a key with this character")
 	}
 	if len(req.TransferEncoding) > 0 {
 		// Close the connection after this request, to prevent request smuggling (RFC 9112, 6.1).
@@ -77,14 +78,17 @@ func (s *Server) checkRequest(w http.ResponseWriter, req *http.Request) error {
 	case http.MethodGet, http.MethodHead:
 		return nil
 	case http.MethodPut, http.MethodPost:
-		if req.ProtoMajor == 1 && req.ProtoMinor == 0 && req.ContentLength == 0 && len(req.Header["Content-Length"]) == 0 {
-			return wire.Errorf(wire.CodeLengthRequired, "a request of HTTP/1.0 must say in Content-Length how long its body is, even if it has no body: otherwise the value would be stored as empty")
+		if req.ProtoMajor == 1 && req.ProtoMinor == 0 && req.ContentLength == 0 &&
+			len(req.Header["Content-Length"]) == 0 {
+			return wire.Errorf(wire.CodeLengthRequired, "a request of HTTP/1.0 must say in Content-Length how long "+
+				"its body is, even if it has no body: otherwise the value would be stored as empty")
 		}
 		return checkContent(w, req.Header)
 	case http.MethodDelete, http.MethodOptions, http.MethodPatch, http.MethodConnect, http.MethodTrace:
 		return nil // each path says which methods it has
 	}
-	return wire.Errorf(wire.CodeNotImplemented, "the server does not know this method: use GET, HEAD, PUT, POST or DELETE, in capitals")
+	return wire.Errorf(wire.CodeNotImplemented,
+		"the server does not know this method: use GET, HEAD, PUT, POST or DELETE, in capitals")
 }
 
 // checkContent refuses a body that is compressed, partial or a multipart form, because its raw
@@ -93,14 +97,17 @@ func checkContent(w http.ResponseWriter, h http.Header) error {
 	for _, coding := range h["Content-Encoding"] {
 		if coding != "" && !strings.EqualFold(coding, "identity") {
 			w.Header()["Accept-Encoding"] = []string{"identity"}
-			return wire.Errorf(wire.CodeContent, "Content-Encoding is not understood, and what was compressed would be stored as it is: send the body uncompressed; to store compressed bytes leave the header out")
+			return wire.Errorf(wire.CodeContent, "Content-Encoding is not understood, and what was compressed would "+
+				"be stored as it is: send the body uncompressed; to store compressed bytes leave the header out")
 		}
 	}
 	if len(h["Content-Range"]) > 0 {
-		return wire.Invalid("Content-Range: a part of a value cannot be written, so nothing was written: send the whole value without this header")
+		return wire.Invalid("Content-Range: a part of a value cannot be written, so nothing was written: " +
+			"send the whole value without this header")
 	}
 	if kind, _, _ := mime.ParseMediaType(h.Get("Content-Type")); kind == "multipart/form-data" {
-		return wire.Errorf(wire.CodeContent, "a form of several parts is not understood, and would be stored with its separators: send the bytes alone (with curl: --data-binary @FILE instead of -F)")
+		return wire.Errorf(wire.CodeContent, "a form of several parts is not understood, and would be stored with "+
+			"its separators: send the bytes alone (with curl: --data-binary @FILE instead of -F)")
 	}
 	return nil
 }
@@ -108,7 +115,8 @@ func checkContent(w http.ResponseWriter, h http.Header) error {
 // clusterRule keeps a client from accidentally using a different cluster than it intends to.
 type clusterRule struct {
 	cluster Cluster
-	header  atomic.Pointer[[1]string] // header value with the cluster id, shared by all replies; nil until the id is known
+	// header value with the cluster id, shared by all replies; nil until the id is known
+	header atomic.Pointer[[1]string]
 }
 
 // check adds the cluster id to the reply, and refuses a request that names a different cluster id.
@@ -129,7 +137,9 @@ func (c *clusterRule) check(w http.ResponseWriter, req *http.Request) error {
 			case own == nil:
 				return wire.Errorf(wire.CodeNotReady, "this server does not belong to a cluster yet")
 			case meant != own[0]:
-				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, but this is %q: check the address; if this cluster has replaced that one, as after a restore, start the application and any router again", kv.Quote(meant), own[0])
+				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, "+
+					"but this is %q: check the address; if this cluster has replaced that one, as after a restore, "+
+					"start the application and any router again", kv.Quote(meant), own[0])
 			}
 		}
 	}

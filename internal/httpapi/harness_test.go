@@ -262,7 +262,10 @@ func (c *cluster) try(q request) (reply, error) {
 	}
 	transport, release := transportTo(base.Hostname())
 	defer release()
-	client := http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	response, err := client.Do(httpReq)
 	if err != nil {
 		return reply{}, err
@@ -319,6 +322,7 @@ func raw(t *testing.T, address, text string) string {
 func wantStatus(t *testing.T, r reply, status int, outcome wire.Outcome) {
 	t.Helper()
 	if r.status != status || r.header.Get(wire.HeaderOutcome) != string(outcome) {
-		t.Fatalf("got %d %s, want %d %s; body %.300s", r.status, r.header.Get(wire.HeaderOutcome), status, outcome, r.body)
+		t.Fatalf("got %d %s, want %d %s; body %.300s",
+			r.status, r.header.Get(wire.HeaderOutcome), status, outcome, r.body)
 	}
 }

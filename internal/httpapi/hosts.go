@@ -34,14 +34,15 @@ func newHostRule(allowed, own []string, everywhere bool) hostRule {
 }
 
 func (r hostRule) check(req *http.Request) error {
-	if r.any || notInPublicDNS(req.Host) || !r.everywhere && !onLoopback(req) || r.names[hostName(req.Host)] {
+	if r.any || notInPublicDNS(req.Host) || (!r.everywhere && !onLoopback(req)) || r.names[hostName(req.Host)] {
 		return nil
 	}
 	if strings.HasPrefix(req.URL.Path, pathHealth) {
 		// Health checks reveal no data, and load balancers send host names of their own.
 		return nil
 	}
-	return wire.Errorf(wire.CodeForeignHost, "the request is addressed to %s, a name that this server does not know as its own, as when a web page tricks a browser: use its address or localhost, "+
+	return wire.Errorf(wire.CodeForeignHost, "the request is addressed to %s, a name that this server does not know "+
+		"as its own, as when a web page tricks a browser: use its address or localhost, "+
 		"or start the server with --allowed-hosts and this name", kv.Quote(req.Host))
 }
 
@@ -82,7 +83,8 @@ func notInPublicDNS(host string) bool {
 func CheckHostNames(names []string) error {
 	for _, name := range names {
 		if bare := hostName(name); bare == "" || strings.ContainsAny(bare, "/:@?# \t\"") {
-			return fmt.Errorf("%q is not a host name: write one such as kv.example.org, with a port only if pages are served there, or * for any", name)
+			return fmt.Errorf("%q is not a host name: write one such as kv.example.org, with a port only if pages "+
+				"are served there, or * for any", name)
 		}
 	}
 	_, err := newOriginRule(names)

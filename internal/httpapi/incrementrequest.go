@@ -33,7 +33,8 @@ func optionalNumber(values url.Values, name string) (*int64, error) {
 	}
 	n, err := strconv.ParseInt(values.Get(name), 10, 64)
 	if err != nil {
-		return nil, wire.Invalid("%s %s is not a whole number of 64 bits, such as 5 or -1", name, kv.Quote(values.Get(name)))
+		return nil, wire.Invalid("%s %s is not a whole number of 64 bits, such as 5 or -1",
+			name, kv.Quote(values.Get(name)))
 	}
 	return &n, nil
 }
@@ -51,7 +52,8 @@ func boundsOf(lowest, highest *int64) (*store.Bounds, error) {
 		b.Max = *highest
 	}
 	if b.Min > b.Max {
-		return nil, wire.Invalid("min %d is above max %d: give the lowest sum to allow as min, and the highest as max", b.Min, b.Max)
+		return nil, wire.Invalid("min %d is above max %d: give the lowest sum to allow as min, and the highest as max",
+			b.Min, b.Max)
 	}
 	return b, nil
 }

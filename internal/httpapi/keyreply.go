@@ -65,7 +65,12 @@ func statusOf(p *kv.Reply) int {
 	if p.Code != "" {
 		return wire.Codes[p.Code].Status
 	}
-	return [...]int{kv.OK: http.StatusOK, kv.Created: http.StatusCreated, kv.Deleted: http.StatusNoContent, kv.NotModified: http.StatusNotModified}[p.Status]
+	return [...]int{
+		kv.OK:          http.StatusOK,
+		kv.Created:     http.StatusCreated,
+		kv.Deleted:     http.StatusNoContent,
+		kv.NotModified: http.StatusNotModified,
+	}[p.Status]
 }
 
 // batchResult is the reply as the i-th result line of a batch.

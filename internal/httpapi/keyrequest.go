@@ -26,7 +26,8 @@ func parseRequest(r *http.Request) (kv.Request, error) {
 			return req, err
 		}
 		if r.ContentLength != 0 { // otherwise "curl -d by=5" would silently add 1 instead of 5
-			return req, wire.Invalid("a POST to a key takes no body: give parameters in the URL, as in /increment?by=5 or /expiry?ttl=30s; to store a value use PUT")
+			return req, wire.Invalid("a POST to a key takes no body: give parameters in the URL, " +
+				"as in /increment?by=5 or /expiry?ttl=30s; to store a value use PUT")
 		}
 	case http.MethodGet:
 		req.Operation = kv.Get
@@ -66,7 +67,8 @@ func cutAction(path string) (rest string, op kv.Operation, err error) {
 			return rest, action, nil
 		}
 	}
-	return "", 0, wire.Errorf(wire.CodeMethodNotAllowed, "POST needs /increment or /expiry after the key: to store a value use PUT")
+	return "", 0, wire.Errorf(wire.CodeMethodNotAllowed,
+		"POST needs /increment or /expiry after the key: to store a value use PUT")
 }
 
 // keyOf takes the key from the path. The path is not cleaned: "a//b" and ".." are keys like others.
@@ -142,7 +144,8 @@ func parseExpiry(values url.Values, req *kv.Request) (err error) {
 			return wire.Invalid("%v", err)
 		}
 	case req.Operation == kv.SetExpiry && ttl == "":
-		return wire.Invalid("ttl is missing: give how long the key lives from now on, such as ttl=30s, or ttl=none, or a time as expires_at")
+		return wire.Invalid("ttl is missing: give how long the key lives from now on, such as ttl=30s, or ttl=none, " +
+			"or a time as expires_at")
 	case req.Operation == kv.SetExpiry && ttl == "none":
 	case values.Has("ttl"):
 		req.TTL, err = parseTTL(ttl)
@@ -165,7 +168,8 @@ func parseTTL(text string) (time.Duration, error) {
 
 func checkTTL(ttl time.Duration) error {
 	if ttl < wire.MinTTL || ttl > wire.MaxTTL {
-		return wire.Invalid("the time to live is %s: use one from %s to %d days", ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
+		return wire.Invalid("the time to live is %s: use one from %s to %d days",
+			ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}
 	return nil
 }
@@ -185,14 +189,16 @@ func parseConsistency(values url.Values) (wire.Consistency, time.Duration, error
 		return consistency, 0, nil
 	case wire.Bounded:
 	default:
-		return "", 0, wire.Invalid("consistency %s is unknown: use linearizable (the default), bounded or stale", kv.Quote(string(consistency)))
+		return "", 0, wire.Invalid("consistency %s is unknown: use linearizable (the default), bounded or stale",
+			kv.Quote(string(consistency)))
 	}
 	if !values.Has("max_stale") {
 		return "", 0, wire.Invalid("consistency=bounded needs max_stale, a duration such as 500ms")
 	}
 	bound, err := wire.ParseDuration(values.Get("max_stale"))
 	if err != nil || bound <= 0 {
-		return "", 0, wire.Invalid("max_stale %s is not a duration above zero: use one such as 500ms or 2s", kv.Quote(values.Get("max_stale")))
+		return "", 0, wire.Invalid("max_stale %s is not a duration above zero: use one such as 500ms or 2s",
+			kv.Quote(values.Get("max_stale")))
 	}
 	return consistency, bound, nil
 }

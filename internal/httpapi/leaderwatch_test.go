@@ -60,7 +60,10 @@ func TestWatchLeadersTellsEachLeaderOnce(t *testing.T) {
 	news := &leaderNews{}
 	running.Go(func() { r.Run(ctx) })
 	running.Go(func() { r.Leaders().Watch(ctx, news.tell) })
-	defer func() { cancel(); running.Wait() }()
+	defer func() {
+		cancel()
+		running.Wait()
+	}()
 	select {
 	case <-changed:
 	case <-time.After(10 * time.Second):

@@ -73,7 +73,8 @@ func quality(req *http.Request, mediaType string) float64 {
 
 func parseListing(req *http.Request) (query kv.ScanQuery, err error) {
 	values, err := httpio.ParseQuery(req.URL.RawQuery, "a listing",
-		"prefix", "limit", "cursor", "consistency", "max_stale", "start", "end", "reverse", "delimiter", "keys_only", "count", "snapshot")
+		"prefix", "limit", "cursor", "consistency", "max_stale", "start", "end", "reverse", "delimiter", "keys_only",
+		"count", "snapshot")
 	if err != nil {
 		return query, err
 	}
@@ -83,7 +84,10 @@ func parseListing(req *http.Request) (query kv.ScanQuery, err error) {
 		return is
 	}
 	query.Consistency, query.MaxStale, err = parseConsistency(values)
-	query.Reverse, query.KeysOnly, query.CountOnly, query.Snapshot = flag("reverse"), flag("keys_only"), flag("count"), flag("snapshot")
+	query.Reverse = flag("reverse")
+	query.KeysOnly = flag("keys_only")
+	query.CountOnly = flag("count")
+	query.Snapshot = flag("snapshot")
 	if err != nil {
 		return query, err
 	}
@@ -94,7 +98,8 @@ func parseListing(req *http.Request) (query kv.ScanQuery, err error) {
 		query.Limit, err = strconv.Atoi(values.Get("limit"))
 	}
 	if err != nil || query.Limit < 1 || query.Limit > wire.MaxListLimit {
-		return query, wire.Invalid("limit %s is not a number from 1 to %d", kv.Quote(values.Get("limit")), wire.MaxListLimit)
+		return query, wire.Invalid("limit %s is not a number from 1 to %d",
+			kv.Quote(values.Get("limit")), wire.MaxListLimit)
 	}
 	return query, checkListing(&query, values)
 }
@@ -106,15 +111,19 @@ const maxBoundBytes = wire.MaxKeyBytes + 1
 func checkListing(q *kv.ScanQuery, given url.Values) error {
 	switch {
 	case given.Has("cursor") && q.Cursor == "":
-		return wire.Invalid("cursor is empty: leave it out to begin a listing; the last line of a listing that is complete has none")
+		return wire.Invalid(
+			"cursor is empty: leave it out to begin a listing; the last line of a listing that is complete has none")
 	case max(len(q.Start), len(q.End), len(q.Delimiter)) > maxBoundBytes:
 		return wire.Invalid("start, end and delimiter have at most %d bytes each", maxBoundBytes)
 	case len(q.End) > 0 && bytes.Compare(q.Start, q.End) > 0:
 		return wire.Invalid("start is above end: exchange them; start is the lower bound, also with reverse")
 	case q.CountOnly && (given.Has("limit") || q.Cursor != "" || len(q.Delimiter) > 0 || q.Reverse || q.KeysOnly):
-		return wire.Invalid("count counts all keys of prefix, start and end: leave out limit, cursor, delimiter, reverse and keys_only")
+		return wire.Invalid(
+			"count counts all keys of prefix, start and end: leave out limit, cursor, delimiter, reverse and keys_only")
 	case q.Snapshot && q.Cursor != "":
-		return wire.Invalid("a snapshot is one reply, and takes no cursor: raise limit (up to %d), or list a narrower range", wire.MaxListLimit)
+		return wire.Invalid(
+			"a snapshot is one reply, and takes no cursor: raise limit (up to %d), or list a narrower range",
+			wire.MaxListLimit)
 	case q.Snapshot && q.Consistency != wire.Linearizable:
 		return wire.Invalid("a snapshot is linearizable: leave out consistency and max_stale")
 	}

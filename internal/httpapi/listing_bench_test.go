@@ -23,7 +23,11 @@ func eventKey(i int) string { return fmt.Sprintf("event/%02d/%07d", i*100/benchm
 // turns, so that other load on the machine slows them alike. The goal: with three shards, the
 // latest ten of a million keys take at most five times a get.
 func BenchmarkLatestTen(b *testing.B) {
-	for _, layout := range []node.Config{{ShardCount: 3, SlotFunction: store.LastByte}, {ShardCount: 3, SlotFunction: store.Hash}, {ShardCount: 12, SlotFunction: store.LastByte}} {
+	for _, layout := range []node.Config{
+		{ShardCount: 3, SlotFunction: store.LastByte},
+		{ShardCount: 3, SlotFunction: store.Hash},
+		{ShardCount: 12, SlotFunction: store.LastByte},
+	} {
 		b.Run(fmt.Sprintf("%v-%d", layout.SlotFunction, layout.ShardCount), func(b *testing.B) {
 			base, times := startWithEvents(b, layout), map[string][]time.Duration{}
 			measure := func(name, path, want string) {

@@ -32,7 +32,8 @@ func testListingCutShortHasCursor(t *testing.T) {
 	})
 	c := &cluster{spec: f.spec}
 	entries, end := c.list(t, f.server.URL, "")
-	if len(entries) != 3 || end.Complete || end.Problem == nil || end.Problem.Outcome != wire.NotApplied || end.Cursor == "" {
+	if len(entries) != 3 || end.Complete || end.Problem == nil || end.Problem.Outcome != wire.NotApplied ||
+		end.Cursor == "" {
 		t.Fatalf("%d entries, end %+v %+v", len(entries), end, end.Problem)
 	}
 	f.nodes[0].set(func() { f.nodes[0].other["/v1/shard/scan"] = refuse(wire.CodeReadTimeout, "") })
@@ -66,7 +67,14 @@ func testListingNeedsAllSlots(t *testing.T) {
 
 func TestListingOptions(t *testing.T) {
 	c := sharedCluster(t)
-	c.putAll(t, map[string]string{"tree/a": "1", "tree/b/": "2", "tree/b/0": "3", "tree/b/1": "4", "tree/c": "5", "tree/\xff/x": "6"})
+	c.putAll(t, map[string]string{
+		"tree/a":      "1",
+		"tree/b/":     "2",
+		"tree/b/0":    "3",
+		"tree/b/1":    "4",
+		"tree/c":      "5",
+		"tree/\xff/x": "6",
+	})
 	for _, base := range c.bases() {
 		for query, want := range map[string]string{
 			"start=tree/b/1&end=tree/c":                      "b/1=4",
@@ -80,27 +88,42 @@ func TestListingOptions(t *testing.T) {
 				Items []wire.Entry
 				wire.End
 			}
-			r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=tree/&" + query, header: map[string]string{"Accept": "application/json, */*"}})
+			r := c.do(t, request{
+				method: "GET",
+				base:   base,
+				path:   "/v1/kv?prefix=tree/&" + query,
+				header: map[string]string{"Accept": "application/json, */*"},
+			})
 			err := json.Unmarshal(r.body, &document)
-			if lines := shortListing(c.list(t, base, "prefix=tree/&"+query)); err != nil || lines != want || shortListing(document.Items, document.End) != want {
+			lines := shortListing(c.list(t, base, "prefix=tree/&"+query))
+			if err != nil || lines != want || shortListing(document.Items, document.End) != want {
 				t.Errorf("%s: %q and %s (%v), want %q", query, lines, r.body, err, want)
 			}
 		}
-		r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=tree/&start=tree/b&count=true", header: map[string]string{"Accept": "application/json;q=0.5, " + ndjson}})
+		r := c.do(t, request{
+			method: "GET",
+			base:   base,
+			path:   "/v1/kv?prefix=tree/&start=tree/b&count=true",
+			header: map[string]string{"Accept": "application/json;q=0.5, " + ndjson},
+		})
 		if string(r.body) != `{"complete":true,"count":5}`+"\n" {
 			t.Errorf("count: %s", r.body)
 		}
 	}
 	_, atPrefix := c.list(t, c.front(), "prefix=tree/&delimiter=/&limit=2")
-	if rest := shortListing(c.list(t, c.front(), "prefix=tree/&delimiter=/&cursor="+atPrefix.Cursor)); rest != "c=5 \xff/*" {
+	rest := shortListing(c.list(t, c.front(), "prefix=tree/&delimiter=/&cursor="+atPrefix.Cursor))
+	if rest != "c=5 \xff/*" {
 		t.Errorf("after a page that ends with a common prefix: %q", rest)
 	}
 	_, first := c.list(t, c.front(), "prefix=tree/&limit=1")
 	for _, query := range []string{
-		"reverse=1", "start=b&end=a", "end=" + strings.Repeat("a", 1026), "count=true&limit=1", "count=true&delimiter=/", "snapshot=true&consistency=stale",
-		"snapshot=true&cursor=" + first.Cursor, "reverse=true&cursor=" + first.Cursor, "delimiter=/&cursor=" + first.Cursor,
+		"reverse=1", "start=b&end=a", "end=" + strings.Repeat("a", 1026), "count=true&limit=1",
+		"count=true&delimiter=/", "snapshot=true&consistency=stale",
+		"snapshot=true&cursor=" + first.Cursor, "reverse=true&cursor=" + first.Cursor,
+		"delimiter=/&cursor=" + first.Cursor,
 	} {
-		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/kv?prefix=tree/&" + query}), 400, wire.NotApplied)
+		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/kv?prefix=tree/&" + query}), 400,
+			wire.NotApplied)
 	}
 }
 
@@ -148,7 +171,8 @@ func TestSnapshotHoldsWritesOnlyIfItsKeysChange(t *testing.T) {
 					_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
 				}
 			})
-			if r := f.do(t, "GET", "/v1/kv?snapshot=true", nil); r.status != test.status || min(holds.Load(), 2) != test.holds || releases.Load() != holds.Load() {
+			r := f.do(t, "GET", "/v1/kv?snapshot=true", nil)
+			if r.status != test.status || min(holds.Load(), 2) != test.holds || releases.Load() != holds.Load() {
 				t.Errorf("%d %s after %d holds and %d releases", r.status, r.body, holds.Load(), releases.Load())
 			}
 		})

@@ -43,7 +43,12 @@ func testAnnouncedBodiesCostNothing(t *testing.T) {
 		return nil
 	})
 	wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), 200, wire.Applied)
-	large, err := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: make([]byte, 1<<20)})
+	large, err := (&cluster{}).try(request{
+		method: "PUT",
+		base:   f.server.URL,
+		path:   "/v1/kv/x",
+		body:   make([]byte, 1<<20),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +69,11 @@ func testBudgetIsFreeAfterRequests(t *testing.T) {
 			_ = stream.Line(kv.ScanHeader{Buckets: store.AllBuckets()})
 			for i, size := range []int{10, 1 << 20, 10, 4 << 20, 10} {
 				// one fits into the buffer only with the budget's help, one not at all
-				_ = stream.Line(wire.Entry{Key: []byte{byte('a' + i)}, Value: bytes.Repeat([]byte("v"), size), Revision: 1})
+				_ = stream.Line(wire.Entry{
+					Key:      []byte{byte('a' + i)},
+					Value:    bytes.Repeat([]byte("v"), size),
+					Revision: 1,
+				})
 			}
 			_ = stream.End(wire.End{Complete: true, Count: 5})
 		}}
@@ -90,8 +99,10 @@ func testBudgetIsFreeAfterRequests(t *testing.T) {
 		last, count = line, count+1
 	}
 	var end wire.End
-	if err := json.Unmarshal(last, &end); err != nil || end.Complete || end.Cursor == "" || end.Problem == nil || count != 4 {
-		t.Errorf("%d lines, the last one %.300s: want three rows, and an end that says why and how to go on", count, last)
+	if err := json.Unmarshal(last, &end); err != nil || end.Complete || end.Cursor == "" ||
+		end.Problem == nil || count != 4 {
+		t.Errorf("%d lines, the last one %.300s: want three rows, and an end that says why and how to go on",
+			count, last)
 	}
 	eventually(t, "all memory is given back", func() error {
 		if used := memory.Used(); used != 0 {

@@ -25,32 +25,120 @@ func TestRefusalsSayWhatIsWrong(t *testing.T) {
 		title  string
 		detail string
 	}{
-		{request{method: "PUT", path: there, header: condition("If-None-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is at revision " + revision + ", and was to be created only if absent"},
-		{request{method: "PUT", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "the key is at revision " + revision + ", not at revision 999999: read it"},
-		{request{method: "DELETE", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "at revision " + revision + ", not at revision 999999"},
-		{request{method: "GET", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "at revision " + revision + ", so If-Match does not hold"},
-		{request{method: "PUT", path: absent, header: condition("If-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is absent, and was to be updated only if present"},
-		{request{method: "PUT", path: absent, header: condition("If-Match", `"7"`)}, wire.CodePreconditionFailed, "condition", "the key is absent, not at revision 7"},
-		{request{method: "DELETE", path: absent, header: condition("If-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is absent"},
-		{request{method: "GET", path: absent, header: condition("If-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is absent"},
+		{
+			request{method: "PUT", path: there, header: condition("If-None-Match", "*")},
+			wire.CodePreconditionFailed,
+			"condition",
+			"the key is at revision " + revision + ", and was to be created only if absent",
+		},
+		{
+			request{method: "PUT", path: there, header: condition("If-Match", `"999999"`)},
+			wire.CodePreconditionFailed,
+			"condition",
+			"the key is at revision " + revision + ", not at revision 999999: read it",
+		},
+		{
+			request{method: "DELETE", path: there, header: condition("If-Match", `"999999"`)},
+			wire.CodePreconditionFailed,
+			"condition",
+			"at revision " + revision + ", not at revision 999999",
+		},
+		{
+			request{method: "GET", path: there, header: condition("If-Match", `"999999"`)},
+			wire.CodePreconditionFailed,
+			"condition",
+			"at revision " + revision + ", so If-Match does not hold",
+		},
+		{
+			request{method: "PUT", path: absent, header: condition("If-Match", "*")},
+			wire.CodePreconditionFailed,
+			"condition",
+			"the key is absent, and was to be updated only if present",
+		},
+		{
+			request{method: "PUT", path: absent, header: condition("If-Match", `"7"`)},
+			wire.CodePreconditionFailed,
+			"condition",
+			"the key is absent, not at revision 7",
+		},
+		{
+			request{method: "DELETE", path: absent, header: condition("If-Match", "*")},
+			wire.CodePreconditionFailed,
+			"condition",
+			"the key is absent",
+		},
+		{
+			request{method: "GET", path: absent, header: condition("If-Match", "*")},
+			wire.CodePreconditionFailed,
+			"condition",
+			"the key is absent",
+		},
 		{request{method: "GET", path: absent}, wire.CodeNotFound, "no such key", "absent"},
-		{request{method: "POST", path: "/v1/cluster/shards/9/snapshot"}, wire.CodeNoSuchShard, "no such shard", "no shard 9: the shards are 0, 1, 2"},
-		{request{method: "POST", path: "/v1/cluster/shards/9/transfer-leader"}, wire.CodeNoSuchShard, "no such shard", "no shard 9: the shards are 0, 1, 2"},
-		{request{method: "POST", path: "/v1/cluster/shards/-1/snapshot"}, wire.CodeInvalidRequest, "malformed", `"-1" is not a shard number`},
-		{request{method: "POST", path: "/v1/cluster/shards/0/snapshot?wait=1"}, wire.CodeInvalidRequest, "malformed", "wait"},
-		{request{method: "POST", path: "/v1/cluster/shards/0/snapshot", body: []byte(`{"to":"x"}`)}, wire.CodeInvalidRequest, "malformed", "to"},
-		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader?to=s0n1"}, wire.CodeInvalidRequest, "malformed", `into the body, not into the query: {"to":`},
-		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"To":"s0n1"}`)}, wire.CodeInvalidRequest, "malformed", `it is spelt "to"`},
-		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"to":1}`)}, wire.CodeInvalidRequest, "malformed", "want text in quotes"},
-		{request{method: "GET", path: "/v1/operations/never-used"}, wire.CodeNoSuchOperation, "Idempotency-Key", "does not mean that it was not applied"},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/9/snapshot"},
+			wire.CodeNoSuchShard,
+			"no such shard",
+			"no shard 9: the shards are 0, 1, 2",
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/9/transfer-leader"},
+			wire.CodeNoSuchShard,
+			"no such shard",
+			"no shard 9: the shards are 0, 1, 2",
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/-1/snapshot"},
+			wire.CodeInvalidRequest,
+			"malformed",
+			`"-1" is not a shard number`,
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/snapshot?wait=1"},
+			wire.CodeInvalidRequest,
+			"malformed",
+			"wait",
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/snapshot", body: []byte(`{"to":"x"}`)},
+			wire.CodeInvalidRequest,
+			"malformed",
+			"to",
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader?to=s0n1"},
+			wire.CodeInvalidRequest,
+			"malformed",
+			`into the body, not into the query: {"to":`,
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"To":"s0n1"}`)},
+			wire.CodeInvalidRequest,
+			"malformed",
+			`it is spelt "to"`,
+		},
+		{
+			request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"to":1}`)},
+			wire.CodeInvalidRequest,
+			"malformed",
+			"want text in quotes",
+		},
+		{
+			request{method: "GET", path: "/v1/operations/never-used"},
+			wire.CodeNoSuchOperation,
+			"Idempotency-Key",
+			"does not mean that it was not applied",
+		},
 	}
 	for _, tc := range cases {
 		for _, base := range []string{c.front(), c.base(c.leader(t, 1))} {
 			tc.base = base
 			r := c.do(t, tc.request)
 			var problem wire.Problem
-			if err := json.Unmarshal(r.body, &problem); err != nil || problem.Code != tc.code || !strings.Contains(problem.Title, tc.title) || !strings.Contains(problem.Detail, tc.detail) {
-				t.Errorf("%s %s %v: %s (%v), want %s, %q, %q", tc.method, tc.path, tc.header, r.body, err, tc.code, tc.title, tc.detail)
+			err := json.Unmarshal(r.body, &problem)
+			if err != nil || problem.Code != tc.code || !strings.Contains(problem.Title, tc.title) ||
+				!strings.Contains(problem.Detail, tc.detail) {
+				t.Errorf("%s %s %v: %s (%v), want %s, %q, %q",
+					tc.method, tc.path, tc.header, r.body, err, tc.code, tc.title, tc.detail)
 			}
 			if strings.Contains(string(r.body), "Go struct") || strings.Contains(string(r.body), "Go value") {
 				t.Errorf("%s speaks of Go's types", r.body)
@@ -85,7 +173,8 @@ func TestBatchRefusalsNameFields(t *testing.T) {
 		body.WriteString(l.line + "\n")
 	}
 	for i, result := range c.rawBatch(t, c.front(), []byte(body.String())) {
-		if result.Problem == nil || !strings.Contains(result.Problem.Detail, lines[i].detail) || strings.Contains(result.Problem.Detail, "If-") || strings.Contains(result.Problem.Detail, "/v1/") {
+		if result.Problem == nil || !strings.Contains(result.Problem.Detail, lines[i].detail) ||
+			strings.Contains(result.Problem.Detail, "If-") || strings.Contains(result.Problem.Detail, "/v1/") {
 			t.Errorf("%s: %+v, want %q", lines[i].line, result.Problem, lines[i].detail)
 		}
 	}

@@ -36,7 +36,9 @@ func newMetrics(cfg Config, limiter *httpio.Limiter) *metrics {
 			Name: "kvorum_operations_total", Help: "Requests of clients, by what became of them.",
 		}, []string{"operation", "outcome", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "kvorum_operation_seconds", Help: "Time from a client's request to the beginning of its reply.", Buckets: httpio.LatencyBuckets(),
+			Name:    "kvorum_operation_seconds",
+			Help:    "Time from a client's request to the beginning of its reply.",
+			Buckets: httpio.LatencyBuckets(),
 		}, []string{"operation"}),
 	}
 	m.watches = prometheus.NewGauge(prometheus.GaugeOpts{Name: "kvorum_watches", Help: "Clients that watch keys."})
@@ -50,9 +52,13 @@ func newMetrics(cfg Config, limiter *httpio.Limiter) *metrics {
 		}
 		return 1
 	})
-	gauge("kvorum_requests_in_flight", "Requests of clients in flight.", func() float64 { return float64(limiter.Requests()) })
-	gauge("kvorum_request_bytes", "Memory that clients make this process hold: requests, replies, connections.", func() float64 { return float64(cfg.Budget.Used()) })
-	gauge("kvorum_request_bytes_limit", "Upper limit of kvorum_request_bytes. A request that would exceed it gets 429.", func() float64 { return float64(cfg.Budget.Limit()) })
+	gauge("kvorum_requests_in_flight", "Requests of clients in flight.", func() float64 {
+		return float64(limiter.Requests())
+	})
+	gauge("kvorum_request_bytes", "Memory that clients make this process hold: requests, replies, connections.",
+		func() float64 { return float64(cfg.Budget.Used()) })
+	gauge("kvorum_request_bytes_limit", "Upper limit of kvorum_request_bytes. A request that would exceed it gets 429.",
+		func() float64 { return float64(cfg.Budget.Limit()) })
 	for op := range m.answered {
 		name := kv.Operation(op).String()
 		m.answered[op] = m.operations.WithLabelValues(name, string(wire.Applied), "ok")

@@ -72,7 +72,8 @@ func TestListingIsOrderedAndComplete(t *testing.T) {
 			}
 		}
 	}
-	if entries, end := c.list(t, c.front(), "prefix=list/nothing"); len(entries) != 0 || !end.Complete || end.Cursor != "" {
+	entries, end := c.list(t, c.front(), "prefix=list/nothing")
+	if len(entries) != 0 || !end.Complete || end.Cursor != "" {
 		t.Fatalf("nothing is %v, %+v", entries, end)
 	}
 	if entries, _ := c.list(t, c.front(), "prefix=list/042%FF"); len(entries) != 1 {
@@ -200,7 +201,11 @@ func TestSequencedWritesRunOnce(t *testing.T) {
 	stream := func(from, to int) (ops []wire.BatchOperation) {
 		for n := from; n <= to; n++ {
 			ops = append(ops, wire.BatchOperation{
-				Op: "put", Key: fmt.Appendf(nil, "stream/%d/%c", n, 'a'+n%3), Value: fmt.Appendf(nil, "%d", n), IdempotencyKey: "stream", IdempotencyNumber: uint64(n),
+				Op:                "put",
+				Key:               fmt.Appendf(nil, "stream/%d/%c", n, 'a'+n%3),
+				Value:             fmt.Appendf(nil, "%d", n),
+				IdempotencyKey:    "stream",
+				IdempotencyNumber: uint64(n),
 			})
 		}
 		return ops
@@ -211,7 +216,8 @@ func TestSequencedWritesRunOnce(t *testing.T) {
 		t.Helper()
 		for i, r := range c.batch(t, base, stream(from, to)) {
 			known := r.Problem != nil && r.Problem.Code == wire.CodeIdempotencyPassed && r.Outcome == wire.Unknown
-			if n := from + i; r.Outcome != wire.Applied && (n > done || !known) || r.Outcome == wire.Applied && n <= done-3 {
+			n := from + i
+			if (r.Outcome != wire.Applied && (n > done || !known)) || (r.Outcome == wire.Applied && n <= done-3) {
 				t.Errorf("%d to %d: write %d: %+v %+v", from, to, n, r, r.Problem)
 			}
 		}
@@ -294,7 +300,8 @@ func TestBatchLinesFailAlone(t *testing.T) {
 		}
 		r := results[i]
 		i++
-		if r.Status != l.status || (l.status >= 400 && (r.Outcome != wire.NotApplied || !strings.Contains(r.Problem.Detail, l.says))) {
+		if r.Status != l.status ||
+			(l.status >= 400 && (r.Outcome != wire.NotApplied || !strings.Contains(r.Problem.Detail, l.says))) {
 			t.Errorf("%.80s: %+v %+v, want %d saying %q", l.line, r, r.Problem, l.status, l.says)
 		}
 	}
@@ -309,7 +316,8 @@ func TestTooLargeBatchesAreRefused(t *testing.T) {
 	send := func(body string, chunks bool) reply {
 		return c.do(t, request{method: "POST", base: c.front(), path: "/v1/batch", body: []byte(body), chunks: chunks})
 	}
-	if results := c.rawBatch(t, c.front(), []byte(strings.Repeat(line, wire.MaxBatchOperations))); len(results) != wire.MaxBatchOperations {
+	results := c.rawBatch(t, c.front(), []byte(strings.Repeat(line, wire.MaxBatchOperations)))
+	if len(results) != wire.MaxBatchOperations {
 		t.Fatalf("%d results", len(results))
 	}
 	wantStatus(t, send(strings.Repeat(line, wire.MaxBatchOperations+1), false), 413, wire.NotApplied)
@@ -320,11 +328,20 @@ func TestTooLargeBatchesAreRefused(t *testing.T) {
 		t.Fatalf("nothing gave %v", results)
 	}
 	// Large values: forwarded, where JSON makes six times as much of them, and in this process.
-	for base, char := range map[string]string{c.front(): "\x01", c.base(c.leader(t, 1)): "v", c.base(c.follower(t, 1)): "v"} {
+	for base, char := range map[string]string{
+		c.front():                "\x01",
+		c.base(c.leader(t, 1)):   "v",
+		c.base(c.follower(t, 1)): "v",
+	} {
 		value := strings.Repeat(char, 1<<20)
-		results := c.batch(t, base, []wire.BatchOperation{{Op: "put", Key: []byte("bounds/a"), Value: []byte(value)}, {Op: "get", Key: []byte("bounds/a")}, {Op: "get", Key: []byte("bounds/a")}})
+		results := c.batch(t, base, []wire.BatchOperation{
+			{Op: "put", Key: []byte("bounds/a"), Value: []byte(value)},
+			{Op: "get", Key: []byte("bounds/a")},
+			{Op: "get", Key: []byte("bounds/a")},
+		})
 		if string(results[1].Value) != value || string(results[2].Value) != value {
-			t.Fatalf("%s: wrote with %d; read %d bytes with %d and %d bytes with %d", base, results[0].Status, len(results[1].Value), results[1].Status, len(results[2].Value), results[2].Status)
+			t.Fatalf("%s: wrote with %d; read %d bytes with %d and %d bytes with %d", base, results[0].Status,
+				len(results[1].Value), results[1].Status, len(results[2].Value), results[2].Status)
 		}
 	}
 }
@@ -338,7 +355,10 @@ func TestBatchKeepsTheOrderOfWritesWithoutEffect(t *testing.T) {
 	for range 5 {
 		var ops []wire.BatchOperation
 		for i := range 300 {
-			op := wire.BatchOperation{Op: []string{"put", "put", "delete", "get"}[random.IntN(4)], Key: fmt.Appendf(nil, "conditions/%d", random.IntN(40))}
+			op := wire.BatchOperation{
+				Op:  []string{"put", "put", "delete", "get"}[random.IntN(4)],
+				Key: fmt.Appendf(nil, "conditions/%d", random.IntN(40)),
+			}
 			if op.Op == "put" {
 				op.Value = fmt.Appendf(nil, "%d", i)
 				op.IfAbsent = random.IntN(2) == 0
@@ -351,7 +371,7 @@ func TestBatchKeepsTheOrderOfWritesWithoutEffect(t *testing.T) {
 			old, there := rows[key]
 			want := 200
 			switch {
-			case op.IfAbsent && there || op.IfPresent && !there:
+			case (op.IfAbsent && there) || (op.IfPresent && !there):
 				want = 412
 			case op.Op != "put" && !there:
 				want = 404
@@ -364,7 +384,7 @@ func TestBatchKeepsTheOrderOfWritesWithoutEffect(t *testing.T) {
 				delete(rows, key)
 				want = 204
 			}
-			if r.Status != want || want == 200 && op.Op == "get" && string(r.Value) != old {
+			if r.Status != want || (want == 200 && op.Op == "get" && string(r.Value) != old) {
 				t.Fatalf("operation %d, %+v: %+v, want %d %q", i, op, r, want, old)
 			}
 		}

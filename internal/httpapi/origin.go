@@ -89,7 +89,8 @@ func (p originRule) check(req *http.Request) error {
 	if from != "" {
 		from = " (" + kv.Quote(from) + ")"
 	}
-	return wire.Errorf(wire.CodeForeignPage, "the request comes from a web page of another origin%s: only pages that this server itself serves may send requests; "+
+	return wire.Errorf(wire.CodeForeignPage, "the request comes from a web page of another origin%s: "+
+		"only pages that this server itself serves may send requests; "+
 		"to allow those under a name of yours, start the server with --allowed-hosts", from)
 }
 
@@ -109,5 +110,6 @@ func originOf(page string) string {
 // followsLink reports whether the request is a top-level navigation in a browser, such as a user
 // following a link.
 func followsLink(req *http.Request) bool {
-	return reads(req) && req.Header.Get("Sec-Fetch-Mode") == "navigate" && req.Header.Get("Sec-Fetch-Dest") == "document"
+	return reads(req) && req.Header.Get("Sec-Fetch-Mode") == "navigate" &&
+		req.Header.Get("Sec-Fetch-Dest") == "document"
 }

@@ -30,21 +30,41 @@ func TestForeignHostNamesAreRefused(t *testing.T) {
 	open := withoutCluster(httpapi.Config{OwnHosts: []string{"box.lan.example:8080"}})
 	closed := withoutCluster(httpapi.Config{AllowedHosts: []string{"kv.example"}})
 	anything := withoutCluster(httpapi.Config{AllowedHosts: []string{"*"}})
-	const loopback, loopback6, loopbackAsV6, elsewhere = "127.0.0.1:8080", "[::1]:8080", "[::ffff:127.0.0.1]:8080", "10.0.0.5:8080"
+	const loopback, loopback6, loopbackAsV6, elsewhere = "127.0.0.1:8080", "[::1]:8080", "[::ffff:127.0.0.1]:8080",
+		"10.0.0.5:8080"
 	for _, c := range []struct {
 		router  http.Handler
 		address string
 		host    string
 		ok      bool
 	}{
-		{open, loopback, "localhost:8080", true}, {open, loopback, "LOCALHOST", true}, {open, loopback, "127.0.0.1:8080", true}, {open, loopback, "[::1]:8080", true},
-		{open, loopback, "127.1", true}, {open, loopback, "", true}, {open, loopback, "s0n0:8080", true}, {open, loopback, "app.localhost", true}, {open, loopback, "localhost.", true},
-		{open, loopback, "host.docker.internal:8080", true}, {open, loopback, "Box.LAN.example", true}, {open, loopback, "10.1.2.3", true},
-		{open, loopback, "evil.example:8080", false}, {open, loopback, "evil.example.", false}, {open, loopback, "localhost.evil.example", false}, {open, loopback, "127.0.0.1.evil.example", false},
-		{open, loopback6, "evil.example", false}, {open, loopbackAsV6, "evil.example", false}, {open, elsewhere, "any.example", true},
-		{closed, loopback, "kv.example", true}, {closed, loopback, "KV.example:99", true}, {closed, elsewhere, "kv.example", true}, {closed, elsewhere, "10.0.0.5:8080", true},
-		{closed, elsewhere, "evil.example", false}, {closed, loopback, "www.kv.example", false},
-		{anything, loopback, "evil.example", true}, {anything, elsewhere, "evil.example", true},
+		{open, loopback, "localhost:8080", true},
+		{open, loopback, "LOCALHOST", true},
+		{open, loopback, "127.0.0.1:8080", true},
+		{open, loopback, "[::1]:8080", true},
+		{open, loopback, "127.1", true},
+		{open, loopback, "", true},
+		{open, loopback, "s0n0:8080", true},
+		{open, loopback, "app.localhost", true},
+		{open, loopback, "localhost.", true},
+		{open, loopback, "host.docker.internal:8080", true},
+		{open, loopback, "Box.LAN.example", true},
+		{open, loopback, "10.1.2.3", true},
+		{open, loopback, "evil.example:8080", false},
+		{open, loopback, "evil.example.", false},
+		{open, loopback, "localhost.evil.example", false},
+		{open, loopback, "127.0.0.1.evil.example", false},
+		{open, loopback6, "evil.example", false},
+		{open, loopbackAsV6, "evil.example", false},
+		{open, elsewhere, "any.example", true},
+		{closed, loopback, "kv.example", true},
+		{closed, loopback, "KV.example:99", true},
+		{closed, elsewhere, "kv.example", true},
+		{closed, elsewhere, "10.0.0.5:8080", true},
+		{closed, elsewhere, "evil.example", false},
+		{closed, loopback, "www.kv.example", false},
+		{anything, loopback, "evil.example", true},
+		{anything, elsewhere, "evil.example", true},
 	} {
 		req := httptest.NewRequest("GET", "/v1/openapi.yaml", nil)
 		req.Host = c.host
@@ -74,10 +94,26 @@ func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
 		{"GET", []string{"Sec-Fetch-Site", "same-origin"}, true},
 		{"GET", []string{"Sec-Fetch-Site", "none", "Sec-Fetch-Mode", "navigate"}, true},
 		// EventSource
-		{"GET", []string{"Sec-Fetch-Site", "same-origin", "Sec-Fetch-Mode", "cors", "Accept", "text/event-stream"}, true},
-		{"GET", []string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "navigate", "Sec-Fetch-Dest", "document"}, true},
-		{"GET", []string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "navigate", "Sec-Fetch-Dest", "iframe"}, false},
-		{"GET", []string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "no-cors", "Sec-Fetch-Dest", "script"}, false},
+		{
+			"GET",
+			[]string{"Sec-Fetch-Site", "same-origin", "Sec-Fetch-Mode", "cors", "Accept", "text/event-stream"},
+			true,
+		},
+		{
+			"GET",
+			[]string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "navigate", "Sec-Fetch-Dest", "document"},
+			true,
+		},
+		{
+			"GET",
+			[]string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "navigate", "Sec-Fetch-Dest", "iframe"},
+			false,
+		},
+		{
+			"GET",
+			[]string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "no-cors", "Sec-Fetch-Dest", "script"},
+			false,
+		},
 		// another port of localhost
 		{"GET", []string{"Sec-Fetch-Site", "same-site", "Sec-Fetch-Mode", "cors"}, false},
 		{"GET", []string{"Origin", "http://evil.example"}, false},
@@ -105,8 +141,19 @@ func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
 // send without the browser asking the server first.
 func TestForeignPagesChangeNothing(t *testing.T) {
 	r := withoutCluster(httpapi.Config{})
-	for _, path := range []string{"PUT /v1/kv/k", "DELETE /v1/kv/k", "POST /v1/batch", "POST /v1/cluster/shards/0/transfer-leader", "POST /v1/cluster/shards/0/snapshot", "POST /v1/anything/later"} {
-		for name, value := range map[string]string{"Origin": "null", "Sec-Fetch-Site": "cross-site", "Referer": "https://evil.example/x"} {
+	for _, path := range []string{
+		"PUT /v1/kv/k",
+		"DELETE /v1/kv/k",
+		"POST /v1/batch",
+		"POST /v1/cluster/shards/0/transfer-leader",
+		"POST /v1/cluster/shards/0/snapshot",
+		"POST /v1/anything/later",
+	} {
+		for name, value := range map[string]string{
+			"Origin":         "null",
+			"Sec-Fetch-Site": "cross-site",
+			"Referer":        "https://evil.example/x",
+		} {
 			method, path, _ := strings.Cut(path, " ")
 			req := httptest.NewRequest(method, path, nil)
 			req.Host = "localhost:8080"

@@ -91,7 +91,12 @@ func testRequestsBeyondTheLimitsAreRefused(t *testing.T) {
 	done := make(chan reply, 2)
 	for range 2 { // with a ttl each has its own request: the fake takes the writes of a stream in turn
 		go func() {
-			r, _ := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x?ttl=1h", body: []byte("v")})
+			r, _ := (&cluster{}).try(request{
+				method: "PUT",
+				base:   f.server.URL,
+				path:   "/v1/kv/x?ttl=1h",
+				body:   []byte("v"),
+			})
 			done <- r
 		}()
 		<-arrived
@@ -103,7 +108,12 @@ func testRequestsBeyondTheLimitsAreRefused(t *testing.T) {
 	for range 2 {
 		wantStatus(t, <-done, 200, wire.Applied)
 	}
-	big, err := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: make([]byte, 65<<10)})
+	big, err := (&cluster{}).try(request{
+		method: "PUT",
+		base:   f.server.URL,
+		path:   "/v1/kv/x",
+		body:   make([]byte, 65<<10),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,11 @@ func askPeer(t *testing.T, n devNode, method, path string, body []byte) reply {
 	t.Helper()
 	self := peer.Identity{Cluster: "test", Node: "router-strict"}
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		conn, _, err := (*peer.Security)(nil).Dial(ctx, self, peer.API, peer.Target{Address: n.PeerAddress(), Shard: n.Controller().Shard(), Node: n.Controller().Node()})
+		conn, _, err := (*peer.Security)(nil).Dial(ctx, self, peer.API, peer.Target{
+			Address: n.PeerAddress(),
+			Shard:   n.Controller().Shard(),
+			Node:    n.Controller().Node(),
+		})
 		return conn, err
 	}}
 	defer transport.CloseIdleConnections()
@@ -54,7 +58,10 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 	c.put(t, c.front(), "strict/a", "v")
 	c.put(t, c.front(), "strict/b", "v") // shard 2
 
-	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "test", Node: "router-strict"}, Budget: budget.New(8 << 20)})
+	peers := rpc.NewClient(rpc.ClientConfig{
+		Self:   peer.Identity{Cluster: "test", Node: "router-strict"},
+		Budget: budget.New(8 << 20),
+	})
 	defer peers.Close()
 	at := func(n devNode) kv.Replica { return peers.Replica(1, n.Controller().Node(), n.PeerAddress()).Replica }
 	own, other := []byte("strict/a"), []byte("strict/b")
@@ -66,7 +73,8 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 		return wire.AsError(err).Leader
 	}
 	for _, n := range []devNode{leader, follower} {
-		if r, err := at(n).Execute(t.Context(), &kv.Request{Key: own}); string(r.Value) != "v" || r.Receipt.Node != n.Controller().Node() {
+		r, err := at(n).Execute(t.Context(), &kv.Request{Key: own})
+		if string(r.Value) != "v" || r.Receipt.Node != n.Controller().Node() {
 			t.Errorf("own key: %+v, %v", r, err)
 		}
 		misdirected(at(n).Execute(t.Context(), &kv.Request{Key: other}))
@@ -78,21 +86,29 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 
 	put := &kv.Request{Operation: kv.Put, Key: own}
 	hint := misdirected(at(follower).ExecuteBatch(t.Context(), []*kv.Request{put}, kv.BatchOptions{}))
-	if single := misdirected(at(follower).Execute(t.Context(), put)); single != hint || hint != leader.Controller().Node() {
+	single := misdirected(at(follower).Execute(t.Context(), put))
+	if single != hint || hint != leader.Controller().Node() {
 		t.Errorf("the hints of a follower are %q and %q, the leader is %s", single, hint, leader.Controller().Node())
 	}
-	wantStatus(t, askPeer(t, follower, "POST", "/v1/shard/transfer-leader", nil), http.StatusMisdirectedRequest, wire.NotApplied)
-	wantStatus(t, askPeer(t, leader, "POST", "/v1/shard/register", []byte(`{"shard":1,"members":[{"id":"x"}]}`)), http.StatusMisdirectedRequest, wire.NotApplied)
+	wantStatus(t, askPeer(t, follower, "POST", "/v1/shard/transfer-leader", nil), http.StatusMisdirectedRequest,
+		wire.NotApplied)
+	wantStatus(t, askPeer(t, leader, "POST", "/v1/shard/register", []byte(`{"shard":1,"members":[{"id":"x"}]}`)),
+		http.StatusMisdirectedRequest, wire.NotApplied)
 	if got := c.get(t, c.front(), "strict/a"); string(got.body) != "v" {
 		t.Errorf("a refused write took effect: %q", got.body)
 	}
 
 	// Lines of the listing are only this shard's, and the batch's results say which keys are not.
-	r := askPeer(t, follower, "POST", "/v1/shard/scan", []byte(`{"prefix":"c3RyaWN0Lw==","limit":9,"consistency":"linearizable"}`))
-	if lines := bytes.Count(r.body, []byte("\n")); r.status != 200 || lines != 3 { // the header, one row of "strict/", the end
+	r := askPeer(t, follower, "POST", "/v1/shard/scan",
+		[]byte(`{"prefix":"c3RyaWN0Lw==","limit":9,"consistency":"linearizable"}`))
+	// the header, one row of "strict/", the end
+	if lines := bytes.Count(r.body, []byte("\n")); r.status != 200 || lines != 3 {
 		t.Errorf("rows of one shard: %d lines: %s", lines, r.body)
 	}
-	results, err := at(leader).ExecuteBatch(t.Context(), []*kv.Request{{Operation: kv.Put, Key: other}, {Key: other}}, kv.BatchOptions{})
+	results, err := at(leader).ExecuteBatch(t.Context(), []*kv.Request{
+		{Operation: kv.Put, Key: other},
+		{Key: other},
+	}, kv.BatchOptions{})
 	if err != nil || !results.Incomplete() {
 		t.Fatal("the batch is not incomplete:", err)
 	}
@@ -102,7 +118,8 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 
 	// Any node passes the table on.
 	var table wire.Table
-	if r := askPeer(t, follower, "GET", "/v1/shard/table", nil); json.Unmarshal(r.body, &table) != nil || table.Version == 0 {
+	if r := askPeer(t, follower, "GET", "/v1/shard/table", nil); json.Unmarshal(r.body, &table) != nil ||
+		table.Version == 0 {
 		t.Errorf("the table at shard 1: %d %.200s", r.status, r.body)
 	}
 }

@@ -26,7 +26,11 @@ func testReadDuringElectionWaitsForNewLeader(t *testing.T) {
 	cancel() // no time to hand over
 	_ = leader.Close(given)
 
-	if r := c.do(t, request{method: "GET", base: c.base(survivor), path: "/v1/kv/k?consistency=stale"}); r.status != 200 || term(t, r) != term(t, written) {
+	if r := c.do(t, request{
+		method: "GET",
+		base:   c.base(survivor),
+		path:   "/v1/kv/k?consistency=stale",
+	}); r.status != 200 || term(t, r) != term(t, written) {
 		t.Errorf("stale read: %d %s, %v; want an answer before the election", r.status, r.body, r.header)
 	}
 	r := c.get(t, c.base(survivor), "k")
@@ -55,7 +59,9 @@ func testGetOfABatchIsForTheNextLeader(t *testing.T) {
 			_ = n.Close(given)
 		}
 	}
-	results, err := leader.Replicas().All()[0].ExecuteBatch(t.Context(), []*kv.Request{{Operation: kv.Get, Key: []byte("k")}}, kv.BatchOptions{})
+	results, err := leader.Replicas().All()[0].ExecuteBatch(t.Context(), []*kv.Request{
+		{Operation: kv.Get, Key: []byte("k")},
+	}, kv.BatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

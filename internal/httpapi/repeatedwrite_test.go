@@ -21,12 +21,17 @@ func runRefusingShards(t *testing.T, code wire.Code) (base string) {
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() {
 			n.role, n.table, n.key = "leader", table, refuse(code, "")
-			n.other = map[string]http.HandlerFunc{pathTransaction: n.key, "/v1/shard/delete-prefix": n.key, "/v1/shard/batch": n.key}
+			n.other = map[string]http.HandlerFunc{
+				pathTransaction:           n.key,
+				"/v1/shard/delete-prefix": n.key,
+				"/v1/shard/batch":         n.key,
+			}
 		})
 	}
 	base = runRouter(t, shardrouter.Config{Seeds: []string{zero.address}, LeaderWait: 5 * time.Second})
 	eventually(t, "the table is known", func() error {
-		if r, err := writeThrough(t, base, "/v1/kv/a"); err != nil || strings.Contains(string(r.body), string(wire.CodeNotReady)) {
+		r, err := writeThrough(t, base, "/v1/kv/a")
+		if err != nil || strings.Contains(string(r.body), string(wire.CodeNotReady)) {
 			return fmt.Errorf("%s %v", r.body, err)
 		}
 		return nil
@@ -35,7 +40,9 @@ func runRefusingShards(t *testing.T, code wire.Code) (base string) {
 }
 
 func TestRefusedRepetitionIsUnknown(t *testing.T) {
-	for _, code := range []wire.Code{wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeOverloaded, wire.CodeNoLeader, wire.CodeLocked} {
+	for _, code := range []wire.Code{
+		wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeOverloaded, wire.CodeNoLeader, wire.CodeLocked,
+	} {
 		memnet.Run(t, string(code), func(t *testing.T) {
 			base := runRefusingShards(t, code)
 			for key, want := range map[string]wire.Outcome{"": wire.NotApplied, "i": wire.Unknown} {
@@ -53,7 +60,8 @@ func TestRefusedRepetitionIsUnknown(t *testing.T) {
 					q.base = base
 					r, err := (&cluster{}).try(q)
 					hasHeader := r.status == http.StatusOK || r.header.Get(wire.HeaderOutcome) == string(want)
-					if err != nil || !hasHeader || !strings.Contains(string(r.body), `"code":"`+string(code)+`","outcome":"`+string(want)) {
+					if err != nil || !hasHeader ||
+						!strings.Contains(string(r.body), `"code":"`+string(code)+`","outcome":"`+string(want)) {
 						t.Errorf("%s with key %q: %d %s %v", q.path, key, r.status, r.body, err)
 					}
 				}
@@ -66,20 +74,30 @@ func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		base := runRefusingShards(t, wire.CodeMemoryQuota)
 		for _, endpoint := range []string{base, "http://127.0.0.1:1"} { // nobody listens at the second
-			kv, err := client.New(client.Config{Endpoints: []string{endpoint}, Dial: fakeNetwork.Dial, AutoIdempotency: true, Retry: client.RetryPolicy{MaxAttempts: 2}})
+			kv, err := client.New(client.Config{
+				Endpoints:       []string{endpoint},
+				Dial:            fakeNetwork.Dial,
+				AutoIdempotency: true,
+				Retry:           client.RetryPolicy{MaxAttempts: 2},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer kv.Close()
 			check := func(want wire.Outcome, key string, options ...client.Option) {
 				t.Helper()
-				results, _ := kv.Batch(t.Context(), []wire.BatchOperation{{Op: "delete", Key: []byte("b"), IdempotencyKey: key}}, options...)
+				results, _ := kv.Batch(t.Context(), []wire.BatchOperation{
+					{Op: "delete", Key: []byte("b"), IdempotencyKey: key},
+				}, options...)
 				if key != "" {
 					options = append(options, client.IdempotencyKey(key))
 				}
 				_, put := kv.Put(t.Context(), "b", nil, options...)
-				_, txn := kv.Transact(t.Context(), wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "delete", Key: []byte("b")}}}, options...)
-				if client.OutcomeOf(put) != want || client.OutcomeOf(txn) != want || results[0].Outcome != want || errors.Is(put, client.ErrStorageFull) != (endpoint == base) {
+				_, txn := kv.Transact(t.Context(), wire.TransactionRequest{
+					Then: []wire.BatchOperation{{Op: "delete", Key: []byte("b")}},
+				}, options...)
+				if client.OutcomeOf(put) != want || client.OutcomeOf(txn) != want || results[0].Outcome != want ||
+					errors.Is(put, client.ErrStorageFull) != (endpoint == base) {
 					t.Errorf("want %s: %v; %v; batch: %s", want, put, txn, results[0].Outcome)
 				}
 			}
@@ -101,7 +119,11 @@ func TestRepeatedTransactionIsUnknownDuringASplit(t *testing.T) {
 
 func TestDeleteByPrefixDoesNotSkipMovedSlots(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		r, err := (&cluster{}).try(request{method: "DELETE", base: runRefusingShards(t, wire.CodeSlotMoved), path: "/v1/kv?prefix=p"})
+		r, err := (&cluster{}).try(request{
+			method: "DELETE",
+			base:   runRefusingShards(t, wire.CodeSlotMoved),
+			path:   "/v1/kv?prefix=p",
+		})
 		if err != nil || !strings.Contains(string(r.body), "not all keys could be deleted") {
 			t.Errorf("%d %s, %v", r.status, r.body, err)
 		}

@@ -20,8 +20,10 @@ func testLostReplyOfAWriteIsUnknownAndNotRepeated(t *testing.T) {
 		method string
 		header map[string]string
 	}{
-		{"PUT", nil}, {"DELETE", nil},
-		{"PUT", map[string]string{wire.HeaderIdempotencyKey: "key"}}, {"DELETE", map[string]string{wire.HeaderIdempotencyKey: "key"}},
+		{"PUT", nil},
+		{"DELETE", nil},
+		{"PUT", map[string]string{wire.HeaderIdempotencyKey: "key"}},
+		{"DELETE", map[string]string{wire.HeaderIdempotencyKey: "key"}},
 	} {
 		f := newFakeCluster(t, 3, nil)
 		f.lead(0)
@@ -112,7 +114,10 @@ func testRequestsToUnreachableShardAreNotApplied(t *testing.T) {
 func TestLeadersAnswerIsFinal(t *testing.T) { memnet.Test(t, testLeadersAnswerIsFinal) }
 
 func testLeadersAnswerIsFinal(t *testing.T) {
-	for _, code := range []wire.Code{wire.CodePreconditionFailed, wire.CodeOverloaded, wire.CodeIdempotencyMismatch, wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeUnknownOutcome} {
+	for _, code := range []wire.Code{
+		wire.CodePreconditionFailed, wire.CodeOverloaded, wire.CodeIdempotencyMismatch, wire.CodeMemoryQuota,
+		wire.CodeDiskFull, wire.CodeUnknownOutcome,
+	} {
 		f := newFakeCluster(t, 3, nil)
 		f.lead(1)
 		for i, n := range f.nodes {

@@ -47,7 +47,8 @@ func readPage(t *testing.T, name string) string {
 
 func rfcRows(t *testing.T) []rfcRow {
 	t.Helper()
-	_, table, found := strings.Cut(readPage(t, "http-conformance.md"), "| section | what kvorum does | request | reply |\n|---|---|---|---|\n")
+	_, table, found := strings.Cut(readPage(t, "http-conformance.md"),
+		"| section | what kvorum does | request | reply |\n|---|---|---|---|\n")
 	if !found {
 		t.Fatal("the page has no table of sections")
 	}
@@ -83,7 +84,8 @@ func TestHTTPIsAsDocumented(t *testing.T) {
 			c.do(t, request{method: "DELETE", base: base, path: "/v1/kv/gone"})
 			tag := c.put(t, base, "there", "0123456789").header.Get("ETag")
 			changes := row.run(t, address, tag)
-			if r := c.get(t, base, "there"); !changes && (string(r.body) != "0123456789" || r.header.Get("ETag") != tag) {
+			r := c.get(t, base, "there")
+			if !changes && (string(r.body) != "0123456789" || r.header.Get("ETag") != tag) {
 				t.Errorf("%s %q changed the value to %q", row.section, row.request, r.body)
 			}
 		}
@@ -172,7 +174,8 @@ func checkSpan(want string, r *http.Response, body string) string {
 		if body != strings.TrimPrefix(want[1:], " ") {
 			return "another body than " + want[1:]
 		}
-	case isCode && !strings.Contains(body, `"code":"`+want+`"`), isAbsent && r.Header.Get(absent) != "", isHeader && r.Header.Get(name) != value,
+	case isCode && !strings.Contains(body, `"code":"`+want+`"`), isAbsent && r.Header.Get(absent) != "",
+		isHeader && r.Header.Get(name) != value,
 		!isCode && !isAbsent && !isHeader && r.Header.Get(want) == "":
 		return "want " + want
 	}

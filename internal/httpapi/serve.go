@@ -97,7 +97,8 @@ func (s *Server) call(r *route, w http.ResponseWriter, req *http.Request) (rest 
 // fail sends an error as its problem body, and counts and logs it.
 func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string, err error, start time.Time) {
 	failed := wire.AsError(err)
-	if failed.Code == wire.CodeMisdirected || failed.Code == wire.CodeSlotMoved { // internal routing errors: a client can only retry
+	// internal routing errors: a client can only retry
+	if failed.Code == wire.CodeMisdirected || failed.Code == wire.CodeSlotMoved {
 		failed = wire.AsError(wire.Errorf(wire.CodeNoLeader, "%s: try again", failed.Detail))
 	}
 	if failed.Code == wire.CodeMethodNotAllowed {
@@ -112,7 +113,8 @@ func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string
 	}
 	s.metrics.countOther(operation, failed, start)
 	if wire.Codes[failed.Code].Status >= http.StatusInternalServerError && failed.Code != wire.CodeNotImplemented {
-		s.cfg.Logger.Info("request failed", "request", w.Header().Get(wire.HeaderRequestID), "method", req.Method, "operation", operation,
+		s.cfg.Logger.Info("request failed",
+			"request", w.Header().Get(wire.HeaderRequestID), "method", req.Method, "operation", operation,
 			"code", failed.Code, "outcome", failed.Outcome(), "detail", failed.Detail, "took", time.Since(start))
 	}
 	if failed.Code == wire.CodeUnauthorized && isFromScript(req) {

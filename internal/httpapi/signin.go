@@ -50,7 +50,12 @@ func (h signInHandler) serve(w http.ResponseWriter, req *http.Request) error {
 
 func setCookie(w http.ResponseWriter, req *http.Request, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
-		Name: cookieName(req), Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Name:     cookieName(req),
+		Value:    value,
+		Path:     "/",
+		MaxAge:   maxAge,
+		HttpOnly: true,
+		SameSite: http.SameSiteStrictMode,
 		// Behind a proxy that terminates TLS, only the browser knows the scheme.
 		Secure: req.TLS != nil || strings.HasPrefix(req.Header.Get("Origin"), "https://"),
 	})

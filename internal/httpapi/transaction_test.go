@@ -40,7 +40,10 @@ func (c *cluster) transact(t *testing.T, base, body string, header ...string) (r
 // TestTransaction does the same with keys of one shard and of several.
 func TestTransaction(t *testing.T) {
 	c := sharedCluster(t)
-	for name, keys := range map[string][3]string{"one shard": {"one-1a", "one-2a", "one-3a"}, "three shards": {"all-a", "all-b", "all-c"}} {
+	for name, keys := range map[string][3]string{
+		"one shard":    {"one-1a", "one-2a", "one-3a"},
+		"three shards": {"all-a", "all-b", "all-c"},
+	} {
 		t.Run(name, func(t *testing.T) {
 			a, b, d := keys[0], keys[1], keys[2]
 			replace := strings.NewReplacer("A", a, "B", b, "D", d)
@@ -50,13 +53,49 @@ func TestTransaction(t *testing.T) {
 				succeeded bool
 				results   string // status and value of each
 			}{
-				{`{"then":[{"op":"put","key":"A","value":"10"},{"op":"put","key":"B","value":"0"}]}`, 200, true, "201 201"},
-				{`{"compare":[{"key":"A","value":"10"},{"key":"D","absent":true}],"then":[{"op":"increment","key":"A","by":-3},{"op":"increment","key":"B","by":3},{"op":"get","key":"D"}]}`, 200, true, "200 7 200 3 404"},
-				{`{"compare":[{"key":"A","value":"10"}],"then":[{"op":"delete","key":"A"}],"else":[{"op":"get","key":"A"},{"op":"get","key":"B"}]}`, 200, false, "200 7 200 3"},
-				{`{"compare":[{"key":"A","value":"7"},{"key":"B","value":"4"}],"then":[{"op":"delete","key":"A"}],"else":[{"op":"get","key":"B"}]}`, 200, false, "200 3"},
-				{`{"compare":[{"key":"A","value":"7"},{"key":"B","present":true}],"then":[{"op":"put","key":"D","value":"x"},{"op":"delete","key":"B"}]}`, 200, true, "201 204"},
-				{`{"then":[{"op":"put","key":"A","value":"changed"},{"op":"increment","key":"D"}]}`, 409, false, ""}, // D is no number
-				{`{"compare":[{"key":"A","value":"7"}],"then":[{"op":"get","key":"A"},{"op":"get","key":"B"},{"op":"get","key":"D"}]}`, 200, true, "200 7 404 200 x"},
+				{
+					`{"then":[{"op":"put","key":"A","value":"10"},{"op":"put","key":"B","value":"0"}]}`,
+					200,
+					true,
+					"201 201",
+				},
+				{
+					`{"compare":[{"key":"A","value":"10"},{"key":"D","absent":true}],"then":[{"op":"increment",` +
+						`"key":"A","by":-3},{"op":"increment","key":"B","by":3},{"op":"get","key":"D"}]}`,
+					200,
+					true,
+					"200 7 200 3 404",
+				},
+				{
+					`{"compare":[{"key":"A","value":"10"}],"then":[{"op":"delete","key":"A"}],"else":[{"op":"get",` +
+						`"key":"A"},{"op":"get","key":"B"}]}`,
+					200,
+					false,
+					"200 7 200 3",
+				},
+				{
+					`{"compare":[{"key":"A","value":"7"},{"key":"B","value":"4"}],"then":[{"op":"delete","key":"A"}],` +
+						`"else":[{"op":"get","key":"B"}]}`,
+					200,
+					false,
+					"200 3",
+				},
+				{
+					`{"compare":[{"key":"A","value":"7"},{"key":"B","present":true}],"then":[{"op":"put","key":"D",` +
+						`"value":"x"},{"op":"delete","key":"B"}]}`,
+					200,
+					true,
+					"201 204",
+				},
+				// D is no number
+				{`{"then":[{"op":"put","key":"A","value":"changed"},{"op":"increment","key":"D"}]}`, 409, false, ""},
+				{
+					`{"compare":[{"key":"A","value":"7"}],"then":[{"op":"get","key":"A"},{"op":"get","key":"B"},` +
+						`{"op":"get","key":"D"}]}`,
+					200,
+					true,
+					"200 7 404 200 x",
+				},
 			} {
 				r, done := c.transact(t, c.bases()[i%len(c.bases())], replace.Replace(step.body))
 				var results []string
@@ -66,7 +105,8 @@ func TestTransaction(t *testing.T) {
 						results = append(results, string(o.Value))
 					}
 				}
-				if r.status != step.status || done.Succeeded != step.succeeded || strings.Join(results, " ") != step.results {
+				if r.status != step.status || done.Succeeded != step.succeeded ||
+					strings.Join(results, " ") != step.results {
 					t.Fatalf("step %d: %d %s", i, r.status, r.body)
 				}
 			}
@@ -112,7 +152,12 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 		txn := store.Transaction{ID: store.TransactionID{1, byte(decision)}}
 		step := func(kind store.CommandKind, at string, txn store.Transaction) {
 			leader := c.leader(t, wire.Shard(at[len(at)-1])%3)
-			if _, err := leader.Replicas().All()[0].Propose(t.Context(), store.Command{Kind: kind, Key: []byte(a), Transaction: &txn}, kv.FailAtLocks); err != nil {
+			_, err := leader.Replicas().All()[0].Propose(t.Context(), store.Command{
+				Kind:        kind,
+				Key:         []byte(a),
+				Transaction: &txn,
+			}, kv.FailAtLocks)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -136,7 +181,8 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 				q.method, q.base = "GET", c.front()
 				r, err := c.try(q)
 				if err != nil || string(r.body) != want {
-					t.Errorf("decision %d: %s %v is %d %q, want %q (%v)", decision, q.path, q.header, r.status, r.body, want, err)
+					t.Errorf("decision %d: %s %v is %d %q, want %q (%v)",
+						decision, q.path, q.header, r.status, r.body, want, err)
 				}
 			})
 		}
@@ -152,11 +198,23 @@ func TestBatchWaitsForTransaction(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 3, 3)
 		key := []byte("batch-locked-b")
-		locked := store.Transaction{ID: store.TransactionID{2}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
-		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, kv.FailAtLocks); err != nil {
+		locked := store.Transaction{
+			ID:   store.TransactionID{2},
+			Then: []store.Command{{Kind: store.CommandGet, Key: key}},
+			Keys: [][]byte{key},
+		}
+		_, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{
+			Kind:        store.CommandPrepare,
+			Key:         key,
+			Transaction: &locked,
+		}, kv.FailAtLocks)
+		if err != nil {
 			t.Fatal(err)
 		}
-		results := c.batch(t, c.front(), []wire.BatchOperation{{Op: "put", Key: key, Value: []byte("1")}, {Op: "increment", Key: []byte("batch-free-b"), By: 1}})
+		results := c.batch(t, c.front(), []wire.BatchOperation{
+			{Op: "put", Key: key, Value: []byte("1")},
+			{Op: "increment", Key: []byte("batch-free-b"), By: 1},
+		})
 		for _, r := range results {
 			if r.Outcome != wire.Applied {
 				t.Errorf("%+v", r)
@@ -193,7 +251,9 @@ func TestTransfersKeepTheTotal(t *testing.T) {
 				if from == to {
 					continue
 				}
-				body := fmt.Sprintf(`{"then":[{"op":"increment","key":"account%d","by":-1},{"op":"increment","key":"account%d"}]}`, from, to)
+				body := fmt.Sprintf(
+					`{"then":[{"op":"increment","key":"account%d","by":-1},{"op":"increment","key":"account%d"}]}`,
+					from, to)
 				switch r, _ := c.transact(t, c.bases()[random.IntN(len(c.bases()))], body); r.status {
 				case http.StatusOK, http.StatusGatewayTimeout:
 					done++
@@ -206,14 +266,18 @@ func TestTransfersKeepTheTotal(t *testing.T) {
 		})
 	}
 	ended := make(chan struct{})
-	go func() { running.Wait(); close(ended) }()
+	go func() {
+		running.Wait()
+		close(ended)
+	}()
 	seen := 0
 	for step := 0; ; step++ {
 		if step == 5 || step == 15 {
 			c.transferAll(t)
 		}
 		if step == 10 {
-			if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"}); r.status != http.StatusOK {
+			r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"})
+			if r.status != http.StatusOK {
 				t.Fatalf("split: %d %s", r.status, r.body)
 			}
 		}
@@ -253,8 +317,10 @@ func TestOperationSaysWhetherTransactionSucceeded(t *testing.T) {
 	for _, other := range []string{"branch2a", "branchb"} { // in the same shard, and in another
 		for condition, want := range map[string]string{"absent": `"succeeded":true`, "present": `"succeeded":false`} {
 			id := "branch-" + condition + other
-			c.transact(t, c.front(), `{"compare":[{"key":"branch1a","`+condition+`":true}],"then":[{"op":"put","key":"`+other+`","value":"x"}]}`, "Idempotency-Key", id)
-			if r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/" + id}); !strings.Contains(string(r.body), want) {
+			c.transact(t, c.front(), `{"compare":[{"key":"branch1a","`+condition+`":true}],"then":[{"op":"put","key":"`+
+				other+`","value":"x"}]}`, "Idempotency-Key", id)
+			r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/" + id})
+			if !strings.Contains(string(r.body), want) {
 				t.Errorf("%s: %d %s", id, r.status, r.body)
 			}
 		}
@@ -295,7 +361,12 @@ func TestStepWithWrongNumberOfResultsIsUnknown(t *testing.T) {
 				_, _ = io.WriteString(w, `{"result":{"Code":1,"Transaction":{"Decision":1,"Then":[{},{}]}}}`)
 			}}
 		})
-		r, err := (&cluster{}).try(request{method: "POST", base: f.server.URL, path: "/v1/txn", body: []byte(`{"then":[{"op":"delete","key":"k"}]}`)})
+		r, err := (&cluster{}).try(request{
+			method: "POST",
+			base:   f.server.URL,
+			path:   "/v1/txn",
+			body:   []byte(`{"then":[{"op":"delete","key":"k"}]}`),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,11 @@ func testUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 		for _, key := range keys {
 			txn.Then = append(txn.Then, store.Command{Kind: store.CommandDelete, Key: []byte(key)})
 		}
-		step, err := holder.Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte(primaryKey), Transaction: &txn}, kv.FailAtLocks)
+		step, err := holder.Replicas().All()[0].Propose(t.Context(), store.Command{
+			Kind:        store.CommandPrepare,
+			Key:         []byte(primaryKey),
+			Transaction: &txn,
+		}, kv.FailAtLocks)
 		if err != nil || step.Result.Code != store.OK {
 			t.Errorf("locking %s: %v %v", keys[0], step.Result.Code, err)
 		}
@@ -79,9 +83,18 @@ func TestLockOfFailedLeaderIsEnded(t *testing.T) {
 			c.put(t, c.front(), "k", "old")
 			time.Sleep(delay) // virtual time; nodes look for locks at intervals
 			leader, survivor, key := c.leader(t, 0), c.follower(t, 0), []byte("k")
-			txn := store.Transaction{ID: store.TransactionID{1}, Keys: [][]byte{key}, Then: []store.Command{{Kind: store.CommandDelete, Key: key}}}
+			txn := store.Transaction{
+				ID:   store.TransactionID{1},
+				Keys: [][]byte{key},
+				Then: []store.Command{{Kind: store.CommandDelete, Key: key}},
+			}
 			replica := leader.Replicas().All()[0]
-			if _, err := replica.Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &txn}, kv.FailAtLocks); err != nil {
+			_, err := replica.Propose(t.Context(), store.Command{
+				Kind:        store.CommandPrepare,
+				Key:         key,
+				Transaction: &txn,
+			}, kv.FailAtLocks)
+			if err != nil {
 				t.Fatal(err)
 			}
 			noTime, end := context.WithCancel(t.Context())

@@ -14,10 +14,13 @@ import (
 )
 
 // readTransaction reads POST /v1/txn.
-func readTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (kv.Transaction, error) {
+func readTransaction(
+	w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder,
+) (kv.Transaction, error) {
 	var t kv.Transaction
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
-		return t, wire.Invalid("a transaction takes no If-Match and no If-None-Match: put conditions into compare in its body")
+		return t, wire.Invalid(
+			"a transaction takes no If-Match and no If-None-Match: put conditions into compare in its body")
 	}
 	var err error
 	if t.IdempotencyKey, err = idempotencyKeyOf(r.Header); err != nil {
@@ -25,22 +28,26 @@ func readTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, hel
 	}
 	body, err := httpio.ReadBody(w, r, wire.MaxTransactionBytes, held)
 	if errors.Is(err, httpio.ErrTooLong) {
-		return t, wire.Errorf(wire.CodeValueTooLarge, "the transaction has more than %d bytes", wire.MaxTransactionBytes)
+		return t, wire.Errorf(wire.CodeValueTooLarge, "the transaction has more than %d bytes",
+			wire.MaxTransactionBytes)
 	}
 	if err != nil {
 		return t, err
 	}
-	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil { // for the copies that are made while the transaction is processed
+	// for the copies that are made while the transaction is processed
+	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil {
 		return t, err
 	}
 	sum := sha256.Sum256(body)
 	t.Hash = sum[:8]
 	if !wire.ValidText(body) {
-		return t, wire.Invalid("the body is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
+		return t, wire.Invalid(
+			"the body is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
 	}
 	var request wire.TransactionRequest
 	if err := json.Unmarshal(body, &request); err != nil {
-		return t, wire.Invalid(`the transaction is not understood: %v; write it like {"compare":[{"key":"a","revision":7}],"then":[{"op":"put","key":"a","value":"1"}]}`, err)
+		return t, wire.Invalid(`the transaction is not understood: %v; `+
+			`write it like {"compare":[{"key":"a","revision":7}],"then":[{"op":"put","key":"a","value":"1"}]}`, err)
 	}
 	return t, parseTransaction(&t, request, maxValue)
 }
@@ -49,7 +56,8 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 	n := len(request.Compare) + len(request.Then) + len(request.Else)
 	switch {
 	case n > wire.MaxTransactionKeys:
-		return wire.Errorf(wire.CodeValueTooLarge, "the transaction has %d comparisons and operations: use at most %d", n, wire.MaxTransactionKeys)
+		return wire.Errorf(wire.CodeValueTooLarge, "the transaction has %d comparisons and operations: use at most %d",
+			n, wire.MaxTransactionKeys)
 	case len(request.Then)+len(request.Else) == 0:
 		return kv.EmptyTransactionError()
 	}
@@ -70,10 +78,12 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 				return err
 			}
 			if req.Operation == kv.Restore || req.Condition != store.Always || req.IdempotencyKey != "" {
-				return wire.Invalid("an operation of a transaction takes no condition and no idempotency_key: use compare, and the header Idempotency-Key")
+				return wire.Invalid("an operation of a transaction takes no condition and no idempotency_key: " +
+					"use compare, and the header Idempotency-Key")
 			}
 			if seen[string(op.Key)] {
-				return wire.Invalid("key %s is in one list twice: each key can have one operation", kv.Quote(string(op.Key)))
+				return wire.Invalid("key %s is in one list twice: each key can have one operation",
+					kv.Quote(string(op.Key)))
 			}
 			seen[string(op.Key)] = true
 			*list.to = append(*list.to, req)

@@ -35,7 +35,8 @@ func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) 
 		return err
 	}
 	body, size := transactionBody(&request, reply)
-	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() { // a transaction that may have written must report its result, even over budget
+	// a transaction that may have written must report its result, even over budget
+	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() {
 		return err
 	}
 	return httpio.WriteJSON(w, body)
@@ -47,7 +48,11 @@ func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body w
 	if reply.Succeeded {
 		executed = request.Then
 	}
-	body = wire.TransactionReply{Succeeded: reply.Succeeded, Replayed: reply.Replayed, Results: make([]wire.BatchResult, len(reply.Results))}
+	body = wire.TransactionReply{
+		Succeeded: reply.Succeeded,
+		Replayed:  reply.Replayed,
+		Results:   make([]wire.BatchResult, len(reply.Results)),
+	}
 	for i := range reply.Results {
 		body.Results[i] = batchResult(i, executed[i].Operation, &reply.Results[i])
 		size += 2 * int64(len(body.Results[i].Value))
@@ -67,9 +72,11 @@ func (h transactionHandlers) deletePrefix(w http.ResponseWriter, req *http.Reque
 	case prefix == "":
 		return wire.Invalid("prefix is missing: say how the keys begin that are to be deleted")
 	case len(prefix) > wire.MaxKeyBytes:
-		return wire.Errorf(wire.CodeKeyTooLong, "the prefix has %d bytes: keys have at most %d", len(prefix), wire.MaxKeyBytes)
+		return wire.Errorf(wire.CodeKeyTooLong, "the prefix has %d bytes: keys have at most %d",
+			len(prefix), wire.MaxKeyBytes)
 	case len(req.Header[wire.HeaderIdempotencyKey])+len(req.Header["If-Match"])+len(req.Header["If-None-Match"]) > 0:
-		return wire.Invalid("a delete by prefix takes no condition and no %s: it can be repeated", wire.HeaderIdempotencyKey)
+		return wire.Invalid("a delete by prefix takes no condition and no %s: it can be repeated",
+			wire.HeaderIdempotencyKey)
 	}
 	deleted, err := h.service.DeletePrefix(req.Context(), []byte(prefix))
 	if err != nil && deleted == 0 {
@@ -96,7 +103,9 @@ func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Requ
 		return err
 	}
 	if found == nil { // "not found" is a valid answer, so it is not counted as an error
-		wire.NewProblem(wire.CodeNoSuchOperation, "the request may still be on its way, or be forgotten: this does not mean that it was not applied; read the key, or repeat the request under the same Idempotency-Key").Write(w)
+		wire.NewProblem(wire.CodeNoSuchOperation, "the request may still be on its way, or be forgotten: "+
+			"this does not mean that it was not applied; read the key, or repeat the request under the same "+
+			"Idempotency-Key").Write(w)
 		return nil
 	}
 	writeReceipt(w, found.Receipt)
@@ -128,7 +137,14 @@ func operationBody(key string, row *kv.OperationRecord) wire.IdempotencyResult {
 		succeeded = new(code == store.ExecutedThen)
 	}
 	return wire.IdempotencyResult{
-		Succeeded: succeeded, IdempotencyKey: key, Outcome: outcome, Status: status, Revision: uint64(row.Result.Revision),
-		Shard: row.Receipt.Shard, Slot: uint8(row.Slot), Number: row.Number, Time: time.UnixMilli(int64(row.Time)).UTC(),
+		Succeeded:      succeeded,
+		IdempotencyKey: key,
+		Outcome:        outcome,
+		Status:         status,
+		Revision:       uint64(row.Result.Revision),
+		Shard:          row.Receipt.Shard,
+		Slot:           uint8(row.Slot),
+		Number:         row.Number,
+		Time:           time.UnixMilli(int64(row.Time)).UTC(),
 	}
 }

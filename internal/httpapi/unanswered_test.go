@@ -28,7 +28,10 @@ func testUnansweredManagementRequestIsUnknown(t *testing.T) {
 	}
 	zero.set(func() { zero.role = "leader" })
 	c := &cluster{spec: loadDescription(t)}
-	base := runRouter(t, shardrouter.Config{Seeds: []string{zero.address, one.address}, LeaderWait: 300 * time.Millisecond})
+	base := runRouter(t, shardrouter.Config{
+		Seeds:      []string{zero.address, one.address},
+		LeaderWait: 300 * time.Millisecond,
+	})
 	post := func(what string) reply {
 		return c.do(t, request{method: "POST", base: base, path: "/v1/cluster/shards/0/" + what})
 	}
@@ -58,9 +61,22 @@ func testOperationLookUpNeedsAllShards(t *testing.T) {
 		n.set(func() {
 			n.role, n.table = "leader", fakeTable(1, half, shards)
 			n.other = map[string]http.HandlerFunc{"/v1/shard/operations": func(w http.ResponseWriter, r *http.Request) {
-				row := store.IdempotencyRow{Slot: store.Slot(n.shard), Result: store.Result{Code: store.Created, Revision: 1}}
-				receipt := wire.Receipt{Node: "n", Shard: n.shard, Epoch: 1, Term: 1, Index: 1, Consistency: wire.Linearizable, AtLeader: true}
-				_ = json.NewEncoder(w).Encode(map[string][]kv.OperationRecord{"Found": {{IdempotencyRow: row, Receipt: receipt}}})
+				row := store.IdempotencyRow{
+					Slot:   store.Slot(n.shard),
+					Result: store.Result{Code: store.Created, Revision: 1},
+				}
+				receipt := wire.Receipt{
+					Node:        "n",
+					Shard:       n.shard,
+					Epoch:       1,
+					Term:        1,
+					Index:       1,
+					Consistency: wire.Linearizable,
+					AtLeader:    true,
+				}
+				_ = json.NewEncoder(w).Encode(map[string][]kv.OperationRecord{
+					"Found": {{IdempotencyRow: row, Receipt: receipt}},
+				})
 			}}
 		})
 	}

@@ -78,7 +78,8 @@ func (h watchHandler) begin(ctx context.Context, req *http.Request, held *budget
 }
 
 func errStopping() error {
-	return wire.Errorf(wire.CodeDraining, "this node is shutting down: continue at another node, from the last event id")
+	return wire.Errorf(wire.CodeDraining,
+		"this node is shutting down: continue at another node, from the last event id")
 }
 
 func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
@@ -88,8 +89,11 @@ func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
 	}
 	from := values.Get("from")
 	query = kv.WatchQuery{
-		Key: []byte(values.Get("key")), Prefix: []byte(values.Get("prefix")), Previous: values.Get("previous") == "true",
-		After: strings.Join(req.Header["Last-Event-Id"], ""), FromNow: from == "now",
+		Key:      []byte(values.Get("key")),
+		Prefix:   []byte(values.Get("prefix")),
+		Previous: values.Get("previous") == "true",
+		After:    strings.Join(req.Header["Last-Event-Id"], ""),
+		FromNow:  from == "now",
 	}
 	switch {
 	case len(query.Key) == 0 && !values.Has("prefix"):
@@ -99,9 +103,11 @@ func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
 	case max(len(query.Key), len(query.Prefix)) > wire.MaxKeyBytes:
 		return query, wire.Errorf(wire.CodeKeyTooLong, "keys have at most %d bytes", wire.MaxKeyBytes)
 	case from != "" && from != "state" && from != "now":
-		return query, wire.Invalid("from %s is unknown: use state (the default, which first sends the current values), or now", kv.Quote(from))
+		return query, wire.Invalid(
+			"from %s is unknown: use state (the default, which first sends the current values), or now", kv.Quote(from))
 	case values.Has("previous") && !query.Previous:
-		return query, wire.Invalid("previous %s is unknown: use true, or leave it out", kv.Quote(values.Get("previous")))
+		return query, wire.Invalid("previous %s is unknown: use true, or leave it out",
+			kv.Quote(values.Get("previous")))
 	}
 	return query, nil
 }

@@ -21,7 +21,10 @@ import (
 
 func connect(t *testing.T, bases ...string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{Endpoints: bases, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 20 * time.Millisecond}})
+	c, err := client.New(client.Config{
+		Endpoints: bases,
+		Retry:     client.RetryPolicy{Base: time.Millisecond, Max: 20 * time.Millisecond},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +42,10 @@ func watch(t *testing.T, c *client.Client, o client.WatchOptions) *watched {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	next, stop := iter.Pull2(c.Watch(ctx, o))
-	t.Cleanup(func() { cancel(); stop() })
+	t.Cleanup(func() {
+		cancel()
+		stop()
+	})
 	return &watched{t, next}
 }
 
@@ -91,14 +97,21 @@ func TestWatchSeesPresentKeysThenChanges(t *testing.T) {
 		for _, w := range []*watched{all, one} {
 			w.want(fmt.Sprintf("put %s=2@%d", b, rb+1))
 		}
-		if r := c.do(t, request{method: http.MethodDelete, base: c.front(), path: keyPath(b)}); r.status != http.StatusNoContent {
+		r := c.do(t, request{method: http.MethodDelete, base: c.front(), path: keyPath(b)})
+		if r.status != http.StatusNoContent {
 			t.Fatalf("delete: %d", r.status)
 		}
-		if gone := all.want(fmt.Sprintf("deleted %s@%d", b, rb+2)); gone.Previous == nil || string(gone.Previous.Value) != "2" {
+		if gone := all.want(fmt.Sprintf("deleted %s@%d", b, rb+2)); gone.Previous == nil ||
+			string(gone.Previous.Value) != "2" {
 			t.Errorf("before it was %+v", gone.Previous)
 		}
 		one.want(fmt.Sprintf("deleted %s@%d", b, rb+2))
-		if r, err := c.try(request{method: http.MethodPut, base: c.front(), path: keyPath(b) + "?ttl=1ms", body: []byte("3")}); err != nil || r.status != http.StatusCreated {
+		if r, err := c.try(request{
+			method: http.MethodPut,
+			base:   c.front(),
+			path:   keyPath(b) + "?ttl=1ms",
+			body:   []byte("3"),
+		}); err != nil || r.status != http.StatusCreated {
 			t.Fatalf("put: %v, %v", r, err)
 		}
 		one.want(fmt.Sprintf("put %s=3@%d", b, rb+3), fmt.Sprintf("expired %s@%d", b, rb+4))
@@ -130,7 +143,8 @@ func TestWatchGoesOnAtAnotherNode(t *testing.T) {
 			got = append(got, last.Item.Key)
 		}
 		slices.Sort(got)
-		if want := fmt.Sprintf("[%[1]s%[2]d0 %[1]s%[2]d1 %[1]s%[2]d2 %[1]s%[2]d3 %[1]s%[2]d4]", p, i); fmt.Sprint(got) != want {
+		if want := fmt.Sprintf("[%[1]s%[2]d0 %[1]s%[2]d1 %[1]s%[2]d2 %[1]s%[2]d3 %[1]s%[2]d4]",
+			p, i); fmt.Sprint(got) != want {
 			t.Errorf("at %s: got %s, want %s", base, got, want)
 		}
 		later.want("ready")
@@ -193,7 +207,8 @@ func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
 		case 20, 60:
 			c.transferAll(t)
 		case 40:
-			if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"}); r.status != http.StatusOK {
+			r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"})
+			if r.status != http.StatusOK {
 				t.Fatalf("split: %d %s", r.status, r.body)
 			}
 		}
@@ -210,7 +225,11 @@ func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
 func (c *cluster) transferAll(t *testing.T) {
 	t.Helper()
 	for shard := range wire.Shard(2) {
-		r := c.do(t, request{method: http.MethodPost, base: c.front(), path: fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard)})
+		r := c.do(t, request{
+			method: http.MethodPost,
+			base:   c.front(),
+			path:   fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard),
+		})
 		if r.status != http.StatusOK && r.status != http.StatusConflict {
 			t.Fatalf("transfer: %d %s", r.status, r.body)
 		}
@@ -230,7 +249,8 @@ func TestWatchWithoutHistory(t *testing.T) {
 		batch = append(batch, wire.BatchOperation{Op: "put", Key: fmt.Append(nil, i), Value: []byte("x")})
 	}
 	c.batch(t, c.front(), batch)
-	if _, err, _ := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true, After: ready.ID}).next(); !errors.Is(err, client.ErrWatchGap) {
+	_, err, _ := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true, After: ready.ID}).next()
+	if !errors.Is(err, client.ErrWatchGap) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -240,11 +260,14 @@ func TestWatchWithoutHistory(t *testing.T) {
 func TestWatchDuringRestore(t *testing.T) {
 	t.Parallel()
 	c := ownClusterOn(t, nil, 2, 1, longTimeouts())
-	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":100}`)}); r.status != 200 {
+	r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":100}`)})
+	if r.status != 200 {
 		t.Fatalf("%d %s", r.status, r.body)
 	}
 	restore := func(key string) {
-		c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100}})
+		c.batch(t, c.front(), []wire.BatchOperation{
+			{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100},
+		})
 	}
 	restore("1a")
 	writer := connect(t, c.front())
@@ -282,13 +305,20 @@ func TestRefusedWatchLeavesNothing(t *testing.T) {
 	}
 	c.batch(t, c.front(), batch)
 	for range 40 {
-		if r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/watch?prefix=", header: map[string]string{"Last-Event-ID": ready.ID}}); r.status != http.StatusGone {
+		r := c.do(t, request{
+			method: "GET",
+			base:   c.front(),
+			path:   "/v1/watch?prefix=",
+			header: map[string]string{"Last-Event-ID": ready.ID},
+		})
+		if r.status != http.StatusGone {
 			t.Fatalf("%d %s", r.status, r.body)
 		}
 	}
 	for end := time.Now().Add(20 * time.Second); watchGoroutines() > allowed; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d goroutines pass on changes after 40 refused watches, want at most %d", watchGoroutines(), allowed)
+			t.Fatalf("%d goroutines pass on changes after 40 refused watches, want at most %d",
+				watchGoroutines(), allowed)
 		}
 	}
 }

@@ -60,7 +60,9 @@ func TestGapIsReportedAlthoughReplicasHang(t *testing.T) {
 		base := routerOfWatches(t, 3, nil, answer)
 		start := time.Now()
 		r, err := (&cluster{}).try(request{method: http.MethodGet, base: base, path: "/v1/watch?key=k&from=now"})
-		if took := time.Since(start); err != nil || !strings.Contains(string(r.body), string(wire.CodeWatchGap)) || took > time.Second || asked.Load() != 3 {
+		took := time.Since(start)
+		if err != nil || !strings.Contains(string(r.body), string(wire.CodeWatchGap)) || took > time.Second ||
+			asked.Load() != 3 {
 			t.Errorf("after %v of virtual time and %d replicas: %d %s %v", took, asked.Load(), r.status, r.body, err)
 		}
 	})
@@ -93,7 +95,12 @@ func routerWithChanges(t *testing.T, memory *budget.Budget) (base string) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		_ = json.NewEncoder(w).Encode(0) // where the subscription starts
 		for i := range uint64(changesOfNode) {
-			change := &kv.KeyChange{Kind: wire.EventPut, Revision: i + 1, Key: []byte("k"), Value: []byte(strings.Repeat("x", 20_000))}
+			change := &kv.KeyChange{
+				Kind:     wire.EventPut,
+				Revision: i + 1,
+				Key:      []byte("k"),
+				Value:    []byte(strings.Repeat("x", 20_000)),
+			}
 			_ = json.NewEncoder(w).Encode(kv.WatchUpdate{Change: change})
 			_ = http.NewResponseController(w).Flush()
 			time.Sleep(time.Second / changesOfNode) // virtual time
@@ -105,11 +112,18 @@ func routerWithChanges(t *testing.T, memory *budget.Budget) (base string) {
 
 // routerOfWatches starts a router with the default timeouts, and nodes that answer only watches.
 func routerOfWatches(t *testing.T, replicas int, memory *budget.Budget, answer http.HandlerFunc) (base string) {
-	f := newFakeCluster(t, replicas, func(c *shardrouter.Config) { c.Budget, c.RequestTimeout, c.LeaderWait, c.ReadAttempt = memory, 0, 0, 0 })
+	f := newFakeCluster(t, replicas, func(c *shardrouter.Config) {
+		c.Budget = memory
+		c.RequestTimeout = 0
+		c.LeaderWait = 0
+		c.ReadAttempt = 0
+	})
 	for _, n := range f.nodes {
 		n.set(func() { n.other = map[string]http.HandlerFunc{"/v1/shard/watch": answer} })
 	}
-	f.router.Directory().Install(fakeTable(4, func(int) wire.Shard { return 0 }, map[wire.Shard][]wire.Member{0: f.nodes[0].members}))
+	f.router.Directory().Install(fakeTable(4, func(int) wire.Shard { return 0 }, map[wire.Shard][]wire.Member{
+		0: f.nodes[0].members,
+	}))
 	return f.server.URL
 }
 
@@ -131,7 +145,8 @@ func TestCopiesForWatchersCountInTheBudget(t *testing.T) {
 			time.Sleep(stall)                    // virtual time
 			text, _ := io.ReadAll(response.Body) // until the end of the watch, or the timeout
 			response.Body.Close()
-			puts, cutOff := strings.Count(string(text), "event: put"), strings.Contains(string(text), string(wire.CodeWatchSlow))
+			puts := strings.Count(string(text), "event: put")
+			cutOff := strings.Contains(string(text), string(wire.CodeWatchSlow))
 			if cutOff != (stall > 0) || cutOff == (puts == changesOfNode) {
 				t.Errorf("%d changes, cut off: %t", puts, cutOff)
 			}
@@ -168,7 +183,8 @@ func TestUnwantedPreviousValuesDoNotCutOffAWatcher(t *testing.T) {
 		}
 		time.Sleep(time.Second) // virtual time: the watches have caught up
 		body := `{"then":[` + strings.Join(deletes, ",") + `]}`
-		wantStatus(t, c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/txn", body: []byte(body)}), http.StatusOK, wire.Applied)
+		wantStatus(t, c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/txn", body: []byte(body)}),
+			http.StatusOK, wire.Applied)
 		for at, reply := range replies {
 			deleted, lines := 0, bufio.NewScanner(reply)
 			for deleted < len(deletes) && lines.Scan() {

@@ -46,7 +46,8 @@ func TestQuietWatchSurvivesSplitOfBusyShard(t *testing.T) {
 		atNode.want("ready")
 		atRouter.want("ready")
 		c.fillHistory(t)
-		if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"}); r.status != http.StatusOK {
+		r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"})
+		if r.status != http.StatusOK {
 			t.Fatalf("split: %d %s", r.status, r.body)
 		}
 		time.Sleep(10 * time.Second) // virtual time, in which the split ends
@@ -86,11 +87,19 @@ func TestQuietWatchGoesOnAfterItsNodeStops(t *testing.T) {
 func TestWatchGoesOnAfterEachEventOfARestore(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 1, 1)
-		if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":100}`)}); r.status != http.StatusOK {
+		r := c.do(t, request{
+			method: http.MethodPost,
+			base:   c.front(),
+			path:   "/v1/restore",
+			body:   []byte(`{"base_revision":100}`),
+		})
+		if r.status != http.StatusOK {
 			t.Fatalf("%d %s", r.status, r.body)
 		}
 		restore := func(key string, ttl uint64) {
-			c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100, TTL: ttl}})
+			c.batch(t, c.front(), []wire.BatchOperation{
+				{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100, TTL: ttl},
+			})
 		}
 		kv := connectInMemory(t, c.front())
 		live := watch(t, kv, client.WatchOptions{Prefix: "w"})
@@ -156,14 +165,20 @@ func TestWatchGoesOnAfterEachEventAroundASplit(t *testing.T) {
 		id := watch(t, kv, client.WatchOptions{Prefix: "w"}).want("ready").ID
 		c.put(t, c.front(), "w-a", "moves")
 		c.put(t, c.front(), "w-b", "stays")
-		if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"}); r.status != http.StatusOK {
+		r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"})
+		if r.status != http.StatusOK {
 			t.Fatalf("split: %d %s", r.status, r.body)
 		}
 		time.Sleep(10 * time.Second) // virtual time, in which the split ends
 		c.put(t, c.front(), "w-b", "later")
 		c.put(t, c.front(), "w-a", "later")
-		for _, event := range []string{"put w-b=stays@2", "put w-b=later@3", "put w-a=moves@1", "put w-a=later@3", "ready"} {
-			id = watch(t, connectInMemory(t, c.base(c.leader(t, 0))), client.WatchOptions{Prefix: "w", After: id}).want(event).ID
+		for _, event := range []string{
+			"put w-b=stays@2", "put w-b=later@3", "put w-a=moves@1", "put w-a=later@3", "ready",
+		} {
+			id = watch(t, connectInMemory(t, c.base(c.leader(t, 0))), client.WatchOptions{
+				Prefix: "w",
+				After:  id,
+			}).want(event).ID
 		}
 	})
 }

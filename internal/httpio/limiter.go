@@ -35,7 +35,8 @@ func (l *Limiter) SetLimit(requests int64) { l.maxRequests.Store(requests) }
 func (l *Limiter) Enter() error {
 	if limit := l.maxRequests.Load(); l.requests.Add(1) > limit {
 		l.requests.Add(-1)
-		refusal := wire.Errorf(wire.CodeOverloaded, "%d requests are in flight, the limit of this node: try again later", limit)
+		refusal := wire.Errorf(wire.CodeOverloaded,
+			"%d requests are in flight, the limit of this node: try again later", limit)
 		refusal.RetryAfter = l.nextRetryAfter()
 		return refusal
 	}

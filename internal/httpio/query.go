@@ -25,7 +25,8 @@ func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 		case !slices.Contains(known, name) && len(known) == 0:
 			return nil, wire.Invalid("query parameter %s is unknown: %s takes none", kv.Quote(name), what)
 		case !slices.Contains(known, name):
-			return nil, wire.Invalid("query parameter %s is unknown: %s takes %s", kv.Quote(name), what, strings.Join(known, ", "))
+			return nil, wire.Invalid("query parameter %s is unknown: %s takes %s",
+				kv.Quote(name), what, strings.Join(known, ", "))
 		case len(given) > 1:
 			return nil, wire.Invalid("query parameter %s was given %d times: give it once", name, len(given))
 		}

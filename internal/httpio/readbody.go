@@ -94,7 +94,9 @@ func TakeMemory(held *budget.Holder, n int64) error {
 		return nil
 	}
 	if most := held.Budget().Largest(); held.Held()+n > most {
-		return wire.Errorf(wire.CodeValueTooLarge, "this node has memory for requests of about %d bytes: send less at once, or raise --max-request-bytes", most)
+		return wire.Errorf(wire.CodeValueTooLarge,
+			"this node has memory for requests of about %d bytes: send less at once, or raise --max-request-bytes",
+			most)
 	}
 	return wire.Errorf(wire.CodeOverloaded, "this node's memory for client requests is used up: try again later")
 }

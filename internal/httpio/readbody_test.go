@@ -95,7 +95,8 @@ func TestReadValueRefuses(t *testing.T) {
 	if free.Used() != 0 {
 		t.Errorf("%d bytes are still held", free.Used())
 	}
-	if wire.Codes[wire.CodeOverloaded].Status != http.StatusTooManyRequests || wire.Codes[wire.CodeOverloaded].RetryAfter == 0 {
+	if wire.Codes[wire.CodeOverloaded].Status != http.StatusTooManyRequests ||
+		wire.Codes[wire.CodeOverloaded].RetryAfter == 0 {
 		t.Error("overloaded does not say when to come again")
 	}
 }

@@ -30,7 +30,8 @@ func NewRequestIDs() *RequestIDs {
 // 1 to 128 visible ASCII characters.
 func (g *RequestIDs) Name(w http.ResponseWriter, r *http.Request) string {
 	id := ""
-	if given := r.Header[wire.HeaderRequestID]; len(given) == 1 && len(given[0]) <= maxRequestIDBytes && visibleASCII(given[0]) {
+	given := r.Header[wire.HeaderRequestID]
+	if len(given) == 1 && len(given[0]) <= maxRequestIDBytes && visibleASCII(given[0]) {
 		id = given[0]
 	} else {
 		var text [40]byte

@@ -22,7 +22,15 @@ func (d *deadlines) SetWriteDeadline(at time.Time) error {
 // TestLargeValuesHaveDeadlines: each piece of a large value has a deadline, and the last one is
 // removed. Small values need none.
 func TestLargeValuesHaveDeadlines(t *testing.T) {
-	for size, want := range map[int]int{0: 0, 100: 0, BufferedBytes: 0, BufferedBytes + 1: 2, streamBuffer: 2, streamBuffer + 1: 3, 1 << 20: 17} {
+	for size, want := range map[int]int{
+		0:                 0,
+		100:               0,
+		BufferedBytes:     0,
+		BufferedBytes + 1: 2,
+		streamBuffer:      2,
+		streamBuffer + 1:  3,
+		1 << 20:           17,
+	} {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		_ = WriteValue(w, &kv.Reply{Value: make([]byte, size)}, int64(size))
 		if w.Body.Len() != size || len(w.set) != want {

@@ -13,7 +13,10 @@ type deadlineConn struct {
 	deadline time.Time
 }
 
-func (c *deadlineConn) SetReadDeadline(t time.Time) error { c.deadline = t; return nil }
+func (c *deadlineConn) SetReadDeadline(t time.Time) error {
+	c.deadline = t
+	return nil
+}
 
 // TestTimesDoNotFollowTheClock: setting the system's clock changes no timeout of an open
 // connection.

@@ -159,7 +159,8 @@ func (c *conn) Read(p []byte) (int, error) {
 // because a client that has closed only its sending half still wants the reply.
 func (c *conn) awaitDisconnect(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 { // skip empty lines before the next request
+	// skip empty lines before the next request
+	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 {
 		n, err = c.Conn.Read(p)
 	}
 	if err == io.EOF {
@@ -227,7 +228,8 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 		}
 	}
 	err := c.Conn.SetReadDeadline(t)
-	if c.givenUp.Load() && !t.IsZero() { // giveUp may have just expired the deadline, and the call above must not undo that
+	// giveUp may have just expired the deadline, and the call above must not undo that
+	if c.givenUp.Load() && !t.IsZero() {
 		return c.Conn.SetReadDeadline(time.Unix(1, 0))
 	}
 	return err

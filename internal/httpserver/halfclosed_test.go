@@ -52,8 +52,10 @@ func TestHalfClosedConnectionIsServed(t *testing.T) {
 		"large PUT":         {put(100_000), 1},
 		"HTTP/1.0":          {"GET / HTTP/1.0\r\n\r\n", 1},
 		"Connection: close": {"GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n", 1},
-		"chunked":           {"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", 1},
-		"pipelined":         {strings.Repeat(put(3), 4), 4},
+		"chunked": {
+			"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", 1,
+		},
+		"pipelined": {strings.Repeat(put(3), 4), 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, address)
@@ -82,8 +84,12 @@ func TestHalfClosedConnectionIsServed(t *testing.T) {
 // closed.
 func TestCutRequestIsRefused(t *testing.T) {
 	address := serve(t, Options{Handler: newWorking()})
-	for _, sent := range []string{"GET / HTTP/1.1\r\nHost: h\r\n", strings.TrimSuffix(put(10), "x"), strings.TrimSuffix(put(10_000), "x"),
-		"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n"} {
+	for _, sent := range []string{
+		"GET / HTTP/1.1\r\nHost: h\r\n",
+		strings.TrimSuffix(put(10), "x"),
+		strings.TrimSuffix(put(10_000), "x"),
+		"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n",
+	} {
 		c := dial(t, address)
 		c.send(sent)
 		if err := c.CloseWrite(); err != nil {
@@ -158,7 +164,12 @@ func TestCloseCancelsARequestWithAnUnreadBody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Handler: readsNothing, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, IdleTimeout: time.Minute})
+	s := New(Options{
+		Handler:       readsNothing,
+		HeaderTimeout: time.Minute,
+		BodyTimeout:   time.Minute,
+		IdleTimeout:   time.Minute,
+	})
 	go func() { _ = s.Serve(l) }() // ends with Close
 	dial(t, l.Addr().String()).send(put(3))
 	<-h.asked

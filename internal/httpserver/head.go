@@ -59,7 +59,7 @@ func (h *head) add(piece []byte) {
 			h.column += len(piece)
 			return
 		}
-		if h.column == 0 && (end == 0 || end == 1 && piece[0] == '\r') && (h.lines > 0 || h.carried) {
+		if h.column == 0 && (end == 0 || (end == 1 && piece[0] == '\r')) && (h.lines > 0 || h.carried) {
 			h.whole, h.atEnd = true, end+1 == len(piece)
 			return
 		}

@@ -18,14 +18,18 @@ func TestHeaderLinesAreBounded(t *testing.T) {
 		sent string
 		want int
 	}{
-		"few":                       {lines(maxHeaderLines-2) + "\r\n", http.StatusOK},
-		"too many":                  {lines(maxHeaderLines) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
-		"too many, without an end":  {lines(10_000), http.StatusRequestHeaderFieldsTooLarge},
-		"without carriage returns":  {strings.Repeat("a:b\n", 10_000), http.StatusRequestHeaderFieldsTooLarge},
-		"too many bytes":            {"a: " + strings.Repeat("b", 100<<10) + "\r\n\r\n", http.StatusRequestHeaderFieldsTooLarge},
-		"lines in the body":         {"Content-Length: 3000\r\n\r\n" + strings.Repeat("\n", 3000), http.StatusOK},
-		"lines in a larger body":    {"Content-Length: 90000\r\n\r\n" + strings.Repeat("\n", 90_000), http.StatusOK},
-		"lines in a chunked body":   {"Transfer-Encoding: chunked\r\n\r\nbb8\r\n" + strings.Repeat("\n", 3000) + "\r\n0\r\n\r\n", http.StatusOK},
+		"few":                      {lines(maxHeaderLines-2) + "\r\n", http.StatusOK},
+		"too many":                 {lines(maxHeaderLines) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
+		"too many, without an end": {lines(10_000), http.StatusRequestHeaderFieldsTooLarge},
+		"without carriage returns": {strings.Repeat("a:b\n", 10_000), http.StatusRequestHeaderFieldsTooLarge},
+		"too many bytes": {
+			"a: " + strings.Repeat("b", 100<<10) + "\r\n\r\n", http.StatusRequestHeaderFieldsTooLarge,
+		},
+		"lines in the body":      {"Content-Length: 3000\r\n\r\n" + strings.Repeat("\n", 3000), http.StatusOK},
+		"lines in a larger body": {"Content-Length: 90000\r\n\r\n" + strings.Repeat("\n", 90_000), http.StatusOK},
+		"lines in a chunked body": {
+			"Transfer-Encoding: chunked\r\n\r\nbb8\r\n" + strings.Repeat("\n", 3000) + "\r\n0\r\n\r\n", http.StatusOK,
+		},
 		"lines in the next request": {"\r\nGET / HTTP/1.1\r\nHost: h\r\n" + lines(99), http.StatusOK},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -111,7 +115,8 @@ func TestTrailersAreDropped(t *testing.T) {
 		}
 	})})
 	c := dial(t, address)
-	c.send("PUT / HTTP/1.1\r\nHost: h\r\nTrailer: A\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n" + lines(500) + "\r\n")
+	c.send("PUT / HTTP/1.1\r\nHost: h\r\nTrailer: A\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n" +
+		lines(500) + "\r\n")
 	if status, body := c.reply(); status != http.StatusOK || body != "abc" {
 		t.Errorf("status %d, %q", status, body)
 	}
@@ -122,7 +127,11 @@ func TestTrailersAreDropped(t *testing.T) {
 func TestEmptyLinesBeforeRequest(t *testing.T) {
 	address := serve(t, Options{Handler: echo, Limiter: NewConnectionLimiter(10, nil, nil)})
 	c := dial(t, address)
-	for _, pieces := range [][]string{{"\r\n" + health}, {"\r\n\r\n", "\r", "\n" + health}, {health + strings.TrimSuffix(health, "\r\n"), "\r\n"}} {
+	for _, pieces := range [][]string{
+		{"\r\n" + health},
+		{"\r\n\r\n", "\r", "\n" + health},
+		{health + strings.TrimSuffix(health, "\r\n"), "\r\n"},
+	} {
 		for _, piece := range pieces {
 			c.send(piece)
 			runtime.Gosched() // most often they come one by one then

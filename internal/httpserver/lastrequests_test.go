@@ -20,7 +20,13 @@ func testShutdownEndsConnectionsInUseWithAReply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Handler: echo, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, IdleTimeout: time.Minute, Limiter: NewConnectionLimiter(100, nil, nil)})
+	s := New(Options{
+		Handler:       echo,
+		HeaderTimeout: time.Minute,
+		BodyTimeout:   time.Minute,
+		IdleTimeout:   time.Minute,
+		Limiter:       NewConnectionLimiter(100, nil, nil),
+	})
 	defer s.Close()
 	served, stopped := make(chan error, 1), make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
@@ -35,7 +41,8 @@ func testShutdownEndsConnectionsInUseWithAReply(t *testing.T) {
 	for i, c := range pool[1:] {
 		time.Sleep(quietTime * 3 / 4)
 		c.send(health)
-		if reply, err := http.ReadResponse(c.replies, nil); err != nil || reply.StatusCode != http.StatusOK || !reply.Close {
+		reply, err := http.ReadResponse(c.replies, nil)
+		if err != nil || reply.StatusCode != http.StatusOK || !reply.Close {
 			t.Fatalf("connection %d: %+v, %v; want a last reply", i, reply, err)
 		}
 		c.Close()

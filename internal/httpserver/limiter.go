@@ -117,7 +117,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 		who = &client{}
 	}
 	memory, short := p.budget.Holder(), false
-	if !p.spaceFor(who) || !memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeDivisor {
+	if !p.spaceFor(who) || (!memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeDivisor) {
 		memory.Close()
 		if memory = p.evict(who); memory == nil {
 			memory, short = p.enterForShortRequest(), true
@@ -128,7 +128,14 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 			return false
 		}
 	}
-	c.connectionSlot = connectionSlot{in: p, client: who, from: from, memory: memory, index: len(p.mu.open), short: short}
+	c.connectionSlot = connectionSlot{
+		in:     p,
+		client: who,
+		from:   from,
+		memory: memory,
+		index:  len(p.mu.open),
+		short:  short,
+	}
 	p.mu.open = append(p.mu.open, c)
 	if short {
 		p.mu.short = append(p.mu.short, c)
@@ -228,7 +235,8 @@ const (
 func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found *conn, began int64) {
 	open := p.mu.open
 	consider := func(c *conn) {
-		if c.connectionSlot.short || who != nil && c.connectionSlot.client != who && c.connectionSlot.client.connections <= who.connections {
+		if c.connectionSlot.short ||
+			(who != nil && c.connectionSlot.client != who && c.connectionSlot.client.connections <= who.connections) {
 			return
 		}
 		at := since(c)
@@ -239,7 +247,7 @@ func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found
 		if found != nil {
 			more = cmp.Compare(c.connectionSlot.client.connections, found.connectionSlot.client.connections)
 		}
-		if more > 0 || more == 0 && at < began {
+		if more > 0 || (more == 0 && at < began) {
 			found, began = c, at
 		}
 	}
@@ -273,7 +281,8 @@ func (p *ConnectionLimiter) logSometimes(message string) {
 		return
 	}
 	p.mu.told = time.Now()
-	p.log.Warn(message, "connections", len(p.mu.open), "limit", p.limit, "evicted", p.mu.counts.Evicted, "refused", p.mu.counts.Refused)
+	p.log.Warn(message,
+		"connections", len(p.mu.open), "limit", p.limit, "evicted", p.mu.counts.Evicted, "refused", p.mu.counts.Refused)
 }
 
 // leave frees the slot, and returns the connection's memory. The limiter's lock must be held.

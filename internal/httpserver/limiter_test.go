@@ -24,7 +24,11 @@ const health = "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 func TestIdleConnectionsMakeSpace(t *testing.T) {
 	slots := NewConnectionLimiter(16, nil, nil)
 	address := serve(t, Options{Handler: echo, Limiter: slots})
-	for name, first := range map[string]string{"silent": "", "part of a head": "GET / HTTP/1.1\r\nHost:", "idle": health} {
+	for name, first := range map[string]string{
+		"silent":         "",
+		"part of a head": "GET / HTTP/1.1\r\nHost:",
+		"idle":           health,
+	} {
 		t.Run(name, func(t *testing.T) {
 			for range 3 * slots.Limit() {
 				c := dial(t, address)
@@ -92,7 +96,10 @@ type strangerConn struct {
 }
 
 func (c strangerConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.from), Port: 1} }
-func (c strangerConn) Close() error         { *c.closed++; return nil }
+func (c strangerConn) Close() error {
+	*c.closed++
+	return nil
+}
 
 // TestOneAddressLeavesSlots: requests from one address cannot take all places. Idle connections of
 // the address with the most connections are closed first.
@@ -131,7 +138,10 @@ func TestOneAddressLeavesSlots(t *testing.T) {
 func TestGreedyClientEndsItsOwn(t *testing.T) {
 	slots, closed := NewConnectionLimiter(128, nil, nil), [2]int{}
 	enter := func(client int, waitsSince int64) bool {
-		c := &conn{server: new(Server), Conn: strangerConn{from: []string{"10.0.0.1", "10.0.0.2"}[client], closed: &closed[client]}}
+		c := &conn{
+			server: new(Server),
+			Conn:   strangerConn{from: []string{"10.0.0.1", "10.0.0.2"}[client], closed: &closed[client]},
+		}
 		c.waitsSince.Store(waitsSince)
 		c.wholeRequest.Store(waitsSince == busy)
 		return slots.enter(c)
@@ -183,10 +193,16 @@ func TestSlotsForShortRequestsStayFree(t *testing.T) {
 	for path, test := range map[string]struct {
 		bytes   int
 		refused bool
-	}{"/v1/health/ready": {0, false}, "/v1/kv/a": {shortBody, false}, "/v1/kv/b": {shortBody + 1, true}, wire.PathWatch: {0, true}} {
+	}{
+		"/v1/health/ready": {0, false},
+		"/v1/kv/a":         {shortBody, false},
+		"/v1/kv/b":         {shortBody + 1, true},
+		wire.PathWatch:     {0, true},
+	} {
 		r := httptest.NewRequest(http.MethodPut, path, strings.NewReader(strings.Repeat("x", test.bytes)))
 		w := httptest.NewRecorder()
-		if refused := tooLongForSlot(w, r.WithContext(context.WithValue(r.Context(), shortRequestKey{}, true))); refused != test.refused {
+		refused := tooLongForSlot(w, r.WithContext(context.WithValue(r.Context(), shortRequestKey{}, true)))
+		if refused != test.refused {
 			t.Errorf("%s: refused: %t, status %d", path, refused, w.Code)
 		}
 		if tooLongForSlot(httptest.NewRecorder(), r) {
@@ -217,7 +233,8 @@ func TestSlowRequestsMakeSpace(t *testing.T) {
 			for status := 0; status != http.StatusOK; {
 				count(slots, func(c *conn) bool { // as if they had waited for long
 					writes, body := c.writesSince.Load(), c.bodySince.Load()
-					return writes > 0 && c.writesSince.CompareAndSwap(writes, 1) || body > 0 && c.bodySince.CompareAndSwap(body, 1)
+					return (writes > 0 && c.writesSince.CompareAndSwap(writes, 1)) ||
+						(body > 0 && c.bodySince.CompareAndSwap(body, 1))
 				})
 				c := dial(t, address)
 				if _, err := c.Write([]byte(put(1))); err == nil {
@@ -252,9 +269,16 @@ func detectsRaces() bool {
 // TestMemoryOfConnection measures what an idle connection costs, both ends of it.
 func TestMemoryOfConnection(t *testing.T) {
 	certificate := loadCertificate(t)
-	for name, secured := range map[string]func(*tls.ClientHelloInfo) (*tls.Certificate, error){"plain": nil, "TLS": certificate.Get} {
+	for name, secured := range map[string]func(*tls.ClientHelloInfo) (*tls.Certificate, error){
+		"plain": nil,
+		"TLS":   certificate.Get,
+	} {
 		t.Run(name, func(t *testing.T) {
-			address := serve(t, Options{Handler: echo, Certificate: secured, Limiter: NewConnectionLimiter(1000, nil, nil)})
+			address := serve(t, Options{
+				Handler:     echo,
+				Certificate: secured,
+				Limiter:     NewConnectionLimiter(1000, nil, nil),
+			})
 			used := func() int64 {
 				var m runtime.MemStats
 				// One collection only halves a stack, and leaves what is in pools. The result must

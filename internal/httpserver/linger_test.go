@@ -14,11 +14,16 @@ func TestEarlyRefusalIsRead(t *testing.T) {
 	const limit = 1 << 20
 	address := serve(t, Options{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var over *http.MaxBytesError
-		if _, err := io.Copy(io.Discard, http.MaxBytesReader(w, r.Body, limit)); errors.As(err, &over) || r.URL.Path == "/early" {
+		_, err := io.Copy(io.Discard, http.MaxBytesReader(w, r.Body, limit))
+		if errors.As(err, &over) || r.URL.Path == "/early" {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
 		}
 	})})
-	early := serve(t, Options{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(http.StatusTooManyRequests) })})
+	early := serve(t, Options{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}),
+	})
 	for _, size := range []int{2 << 20, 16 << 20} {
 		announced := "Content-Length: " + strconv.Itoa(size) + "\r\n\r\n"
 		for name, test := range map[string]struct {
@@ -27,9 +32,13 @@ func TestEarlyRefusalIsRead(t *testing.T) {
 		}{
 			"read to the limit": {address, announced, http.StatusRequestEntityTooLarge},
 			"not read":          {early, announced, http.StatusTooManyRequests},
-			"chunked":           {early, "Transfer-Encoding: chunked\r\n\r\n" + strconv.FormatInt(int64(size), 16) + "\r\n", http.StatusTooManyRequests},
-			"no HTTP":           {early, "broken\r\n\r\n", http.StatusBadRequest},
-			"unknown coding":    {early, "Transfer-Encoding: zip\r\n\r\n", http.StatusNotImplemented},
+			"chunked": {
+				early,
+				"Transfer-Encoding: chunked\r\n\r\n" + strconv.FormatInt(int64(size), 16) + "\r\n",
+				http.StatusTooManyRequests,
+			},
+			"no HTTP":        {early, "broken\r\n\r\n", http.StatusBadRequest},
+			"unknown coding": {early, "Transfer-Encoding: zip\r\n\r\n", http.StatusNotImplemented},
 		} {
 			t.Run(name+" "+strconv.Itoa(size>>20)+" MiB", func(t *testing.T) {
 				c := dial(t, test.address)
@@ -57,7 +66,11 @@ func TestUnwantedBodyIsNotAskedFor(t *testing.T) {
 		}
 		echo(w, r)
 	})})
-	for size, want := range map[int]int{3: http.StatusContinue, 101: http.StatusRequestEntityTooLarge, 1 << 20: http.StatusRequestEntityTooLarge} {
+	for size, want := range map[int]int{
+		3:       http.StatusContinue,
+		101:     http.StatusRequestEntityTooLarge,
+		1 << 20: http.StatusRequestEntityTooLarge,
+	} {
 		c := dial(t, address)
 		head, body, _ := strings.Cut(put(size), "\r\n\r\n")
 		c.send(head + "\r\nExpect: 100-continue\r\n\r\n")
@@ -89,7 +102,8 @@ func TestOtherProtocolGetsProblemBody(t *testing.T) {
 		c := dial(t, address)
 		c.send(sent)
 		status, body := c.reply()
-		if status != want.status || !strings.Contains(body, want.detail) || !strings.Contains(body, `"outcome":"not-applied"`) {
+		if status != want.status || !strings.Contains(body, want.detail) ||
+			!strings.Contains(body, `"outcome":"not-applied"`) {
 			t.Errorf("%q: status %d, %s", sent, status, body)
 		}
 		c.ended()

@@ -31,15 +31,20 @@ const (
 func (r refusal) reply() []byte {
 	switch r {
 	case tooManyLines:
-		return problem(http.StatusRequestHeaderFieldsTooLarge, wire.CodeInvalidRequest, fmt.Sprintf("the request has more than %d header lines: send fewer", maxHeaderLines-1))
+		return problem(http.StatusRequestHeaderFieldsTooLarge, wire.CodeInvalidRequest,
+			fmt.Sprintf("the request has more than %d header lines: send fewer", maxHeaderLines-1))
 	case noMemory:
-		return problem(http.StatusTooManyRequests, wire.CodeOverloaded, "the memory for requests in flight is used up: try again later")
+		return problem(http.StatusTooManyRequests, wire.CodeOverloaded,
+			"the memory for requests in flight is used up: try again later")
 	case speaksTLS:
-		return problem(http.StatusBadRequest, wire.CodeInvalidRequest, "this port does not speak TLS: use http:// instead of https://")
+		return problem(http.StatusBadRequest, wire.CodeInvalidRequest,
+			"this port does not speak TLS: use http:// instead of https://")
 	case speaksNoTLS:
-		return problem(http.StatusBadRequest, wire.CodeInvalidRequest, "this port speaks TLS only: use https:// instead of http://")
+		return problem(http.StatusBadRequest, wire.CodeInvalidRequest,
+			"this port speaks TLS only: use https:// instead of http://")
 	default:
-		return problem(http.StatusServiceUnavailable, wire.CodeOverloaded, "all connections of this node are in use: try again later, or another node")
+		return problem(http.StatusServiceUnavailable, wire.CodeOverloaded,
+			"all connections of this node are in use: try again later, or another node")
 	}
 }
 
@@ -55,8 +60,10 @@ func problem(status int, code wire.Code, detail string) []byte {
 	if after := wire.Codes[code].RetryAfter; after > 0 {
 		retry = fmt.Sprintf("Retry-After: %d\r\n", after)
 	}
-	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nDate: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n%s: %s\r\n%sConnection: close\r\n\r\n%s",
-		status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat), wire.ContentTypeProblem, len(body), wire.HeaderOutcome, p.Outcome, retry, body)
+	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nDate: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n%s: %s\r\n"+
+		"%sConnection: close\r\n\r\n%s",
+		status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat), wire.ContentTypeProblem, len(body),
+		wire.HeaderOutcome, p.Outcome, retry, body)
 }
 
 // refuse replies to a request whose head is not read to its end.

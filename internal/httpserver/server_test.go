@@ -20,7 +20,13 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Handler: h, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, IdleTimeout: time.Minute, Limiter: NewConnectionLimiter(10, nil, nil)})
+	s := New(Options{
+		Handler:       h,
+		HeaderTimeout: time.Minute,
+		BodyTimeout:   time.Minute,
+		IdleTimeout:   time.Minute,
+		Limiter:       NewConnectionLimiter(10, nil, nil),
+	})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	address := l.Addr().String()

@@ -26,7 +26,8 @@ const (
 func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
 	if len(p.mu.short) < p.limit/shortDivisor {
 		memory := p.budget.Holder()
-		_ = memory.Take(ConnectionMemory) // ignore failure: health checks must get through even if the budget is used up
+		// ignore failure: health checks must get through even if the budget is used up
+		_ = memory.Take(ConnectionMemory)
 		return memory
 	}
 	for _, c := range p.mu.short {
@@ -66,7 +67,8 @@ func tooLongForSlot(w http.ResponseWriter, r *http.Request) bool {
 	if wire.IsOfEventSource(r) {
 		panic(http.ErrAbortHandler) // no reply: see refuseForNow
 	}
-	p := wire.NewProblem(wire.CodeOverloaded, "all connections of this node for large requests and for watches are in use: try again later, or another node")
+	p := wire.NewProblem(wire.CodeOverloaded,
+		"all connections of this node for large requests and for watches are in use: try again later, or another node")
 	p.Status = http.StatusServiceUnavailable
 	p.Write(w)
 	return true

@@ -42,11 +42,16 @@ func dialTLS(t *testing.T, address string) *tls.Conn {
 
 func TestRequestsAreServedOverTLS(t *testing.T) {
 	certificate := loadCertificate(t)
-	address := serve(t, Options{Handler: echo, Certificate: certificate.Get, Limiter: NewConnectionLimiter(1000, nil, nil)})
+	address := serve(t, Options{
+		Handler:     echo,
+		Certificate: certificate.Get,
+		Limiter:     NewConnectionLimiter(1000, nil, nil),
+	})
 	c := dialTLS(t, address)
 	reader := bufio.NewReader(c)
 	for _, body := range []string{"one", strings.Repeat("two", 100_000)} {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/", strings.NewReader(body))
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/",
+			strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +85,8 @@ func TestPlainRequestToTLSPortIsExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if body, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), "https://") {
+	body, _ := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), "https://") {
 		t.Errorf("got %s: %s", response.Status, body)
 	}
 }

@@ -46,13 +46,17 @@ func SetBuckets(table *wire.Table, buckets []store.BucketSet) {
 				table.Slots[first.Slot()] = wire.Shard(shard)
 			}
 			if last-first < store.BucketsPerSlot-1 {
-				parts[first.Slot()] = append(parts[first.Slot()], wire.Part{FirstBucket: first.NumberInSlot(), Shard: wire.Shard(shard)})
+				parts[first.Slot()] = append(parts[first.Slot()], wire.Part{
+					FirstBucket: first.NumberInSlot(),
+					Shard:       wire.Shard(shard),
+				})
 			}
 		}
 	}
 	for slot, of := range &parts {
 		slices.SortFunc(of, func(a, b wire.Part) int { return cmp.Compare(a.FirstBucket, b.FirstBucket) })
-		if at := slices.IndexFunc(table.Divisions, func(d wire.Division) bool { return slices.Equal(d.Parts, of) }); at >= 0 {
+		at := slices.IndexFunc(table.Divisions, func(d wire.Division) bool { return slices.Equal(d.Parts, of) })
+		if at >= 0 {
 			table.Divisions[at].Slots = append(table.Divisions[at].Slots, slot)
 		} else if of != nil {
 			table.Divisions = append(table.Divisions, wire.Division{Slots: []int{slot}, Parts: of})

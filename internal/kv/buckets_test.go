@@ -14,14 +14,19 @@ func TestTableNamesTheOwnerOfEachKey(t *testing.T) {
 	part, _ := store.ParseBucketSet("48,51:100-255,54:7")
 	divided := store.LastByte.FirstBuckets(3)
 	divided[0] = divided[0].Without(part)
-	for name, buckets := range map[string][]store.BucketSet{"divided": append(divided, part), "hash": store.Hash.FirstBuckets(5)} {
+	for name, buckets := range map[string][]store.BucketSet{
+		"divided": append(divided, part),
+		"hash":    store.Hash.FirstBuckets(5),
+	} {
 		var table wire.Table
 		SetBuckets(&table, buckets)
 		routing, byShard := NewRouting(table), BucketsIn(&table)
 		for n := range 5000 {
 			key := fmt.Append(nil, "key:", n)
-			if shard, _ := routing.ShardOf(key); !buckets[shard].Has(store.BucketOf(key)) || byShard[shard] != buckets[shard] {
-				t.Fatalf("%s: %s goes to shard %d, which has %v and in the table %v", name, key, shard, buckets[shard], byShard[shard])
+			shard, _ := routing.ShardOf(key)
+			if !buckets[shard].Has(store.BucketOf(key)) || byShard[shard] != buckets[shard] {
+				t.Fatalf("%s: %s goes to shard %d, which has %v and in the table %v",
+					name, key, shard, buckets[shard], byShard[shard])
 			}
 		}
 		if len(table.Divisions) > 2 {
@@ -37,7 +42,8 @@ func TestLaterMoveCounts(t *testing.T) {
 	slot, bucket := store.WholeSlots('a'), store.BucketRange(store.BucketOf(key), store.BucketOf(key))
 	routing := Routing{Table: table, Moved: []Move{{slot, 1}, {bucket, 2}}}
 	shard, _ := routing.ShardOf(key)
-	if got := routing.BucketsByShard(slot); shard != 2 || !maps.Equal(got, map[wire.Shard]store.BucketSet{1: slot.Without(bucket), 2: bucket}) {
+	got := routing.BucketsByShard(slot)
+	if shard != 2 || !maps.Equal(got, map[wire.Shard]store.BucketSet{1: slot.Without(bucket), 2: bucket}) {
 		t.Errorf("the key is in shard %d, and its slot in %v", shard, got)
 	}
 }

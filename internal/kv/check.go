@@ -57,7 +57,7 @@ func (r *Request) hasValidExpiry() bool {
 	if !r.ExpiresAt.IsZero() {
 		return r.TTL == 0 && wire.CheckDeadline(r.ExpiresAt) == nil
 	}
-	return r.TTL == 0 || r.TTL >= wire.MinTTL && r.TTL <= wire.MaxTTL
+	return r.TTL == 0 || (r.TTL >= wire.MinTTL && r.TTL <= wire.MaxTTL)
 }
 
 func (r *Request) hasValidIdempotency() bool {
@@ -70,14 +70,15 @@ func (r *Request) hasValidIdempotency() bool {
 
 func (r *Request) hasValidConsistency() bool {
 	return r.Consistency == "" || r.Consistency == wire.Linearizable || r.Consistency == wire.Stale ||
-		r.Consistency == wire.Bounded && r.MaxStale > 0
+		(r.Consistency == wire.Bounded && r.MaxStale > 0)
 }
 
 // CheckKey returns a *wire.Error unless size is a valid key length, in bytes.
 func CheckKey(size int) error {
 	switch {
 	case size == 0:
-		return wire.Invalid("the key is empty: put a key of 1 to %d bytes, percent-encoded, after %s", wire.MaxKeyBytes, wire.PathKey)
+		return wire.Invalid("the key is empty: put a key of 1 to %d bytes, percent-encoded, after %s",
+			wire.MaxKeyBytes, wire.PathKey)
 	case size > wire.MaxKeyBytes:
 		return wire.Errorf(wire.CodeKeyTooLong, "the key has %d bytes: use at most %d", size, wire.MaxKeyBytes)
 	}

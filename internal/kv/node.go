@@ -66,9 +66,10 @@ type SlotUsage struct {
 type Contact struct {
 	Node         wire.Node `json:"node"`
 	TableVersion uint64    `json:"table_version"`
-	NeedsOthers  bool      `json:"needs_others"` // a replica of the node has no leader, or the node has not registered its new address
-	Addresses    []string  `json:"addresses"`    // all peer addresses that the node knows
-	SourceHost   string    `json:"-"`            // where the call came from; set by the server
+	// a replica of the node has no leader, or the node has not registered its new address
+	NeedsOthers bool     `json:"needs_others"`
+	Addresses   []string `json:"addresses"` // all peer addresses that the node knows
+	SourceHost  string   `json:"-"`         // where the call came from; set by the server
 }
 
 // ErrNoCluster refuses a request that needs the id of the cluster before it is known.

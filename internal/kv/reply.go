@@ -98,7 +98,13 @@ func ReadReply(req *Request, row store.Row, found bool, receipt wire.Receipt) Re
 // WriteReply turns the state machine's result of a write into a reply without a receipt.
 func WriteReply(req *Request, result store.Result) Reply {
 	status, code := statusOf(result.Code)
-	reply := Reply{Status: status, Code: code, Outcome: wire.Applied, Revision: result.Revision, Replayed: result.Replayed}
+	reply := Reply{
+		Status:   status,
+		Code:     code,
+		Outcome:  wire.Applied,
+		Revision: result.Revision,
+		Replayed: result.Replayed,
+	}
 	if result.Code == store.Incremented {
 		reply.setValue(req, strconv.AppendInt(nil, result.Number, 10))
 	}
@@ -145,7 +151,8 @@ func statusOf(code store.Code) (Status, wire.Code) {
 		problem = wire.CodeIdempotencyPassed
 	case store.IdempotencyGap:
 		problem = wire.CodeIdempotencyGap
-	case store.IdentityMismatch, store.RestoreConflict, store.SplitRefused, store.NodeRemoved, store.TokenExists, store.TooManyTokens:
+	case store.IdentityMismatch, store.RestoreConflict, store.SplitRefused, store.NodeRemoved, store.TokenExists,
+		store.TooManyTokens:
 		problem = wire.CodeConflict
 	default:
 		problem = wire.CodeInternal
@@ -163,23 +170,29 @@ func writeDetail(req *Request, result store.Result) string {
 	case store.Locked:
 		return "a transaction holds the key for a moment: try again"
 	case store.NotANumber:
-		return "the value is not a whole number of 64 bits in decimal digits: store such a number first, or increment another key"
+		return "the value is not a whole number of 64 bits in decimal digits: store such a number first, " +
+			"or increment another key"
 	case store.OutOfRange:
 		return "the sum would be below min, above max, or beyond 64 bits: nothing was changed"
 	case store.ReadsTooMuch:
-		return fmt.Sprintf("the values that the transaction reads have more than %d bytes together, and nothing was executed: read fewer keys at once", store.MaxTransactionReads)
+		return fmt.Sprintf("the values that the transaction reads have more than %d bytes together, "+
+			"and nothing was executed: read fewer keys at once", store.MaxTransactionReads)
 	case store.PreconditionFailed:
 		return req.UnmetCondition(result.Revision)
 	case store.IdempotencyMismatch:
-		return "this Idempotency-Key was used for another request to the same slot: use a new idempotency key for each new request"
+		return "this Idempotency-Key was used for another request to the same slot: use a new idempotency key for " +
+			"each new request"
 	case store.IdempotencyFull:
-		return "too many writes under an Idempotency-Key in the last minutes: wait, number the writes of a batch (idempotency_number), or write without an idempotency key"
+		return "too many writes under an Idempotency-Key in the last minutes: wait, number the writes of a batch " +
+			"(idempotency_number), or write without an idempotency key"
 	case store.IdempotencyPassed:
-		return "a write with a higher number was executed under this idempotency key: if the writes were sent in order, this write was executed before it"
+		return "a write with a higher number was executed under this idempotency key: " +
+			"if the writes were sent in order, this write was executed before it"
 	case store.IdempotencyGap:
 		return "the previous write under this idempotency key was not executed: send both writes again, in order"
 	case store.RestoreConflict:
-		return "other data was written to this part of the cluster after the restore began: restore into a new cluster, and let nobody write to it meanwhile"
+		return "other data was written to this part of the cluster after the restore began: " +
+			"restore into a new cluster, and let nobody write to it meanwhile"
 	}
 	return result.Code.String()
 }

@@ -74,8 +74,18 @@ func (r *Request) Command() store.Command {
 		kind = store.CommandSetExpiry
 	}
 	return store.Command{
-		Kind: kind, Key: r.Key, Value: r.Value, TTL: uint64(r.TTL.Milliseconds()), Step: r.Step, Condition: r.Condition, Revision: r.Revision, BaseRevision: r.BaseRevision,
-		IdempotencyKey: r.IdempotencyKey, Number: r.IdempotencyNumber, Deadline: wire.DeadlineMilliseconds(r.ExpiresAt), Bounds: r.Bounds,
+		Kind:           kind,
+		Key:            r.Key,
+		Value:          r.Value,
+		TTL:            uint64(r.TTL.Milliseconds()),
+		Step:           r.Step,
+		Condition:      r.Condition,
+		Revision:       r.Revision,
+		BaseRevision:   r.BaseRevision,
+		IdempotencyKey: r.IdempotencyKey,
+		Number:         r.IdempotencyNumber,
+		Deadline:       wire.DeadlineMilliseconds(r.ExpiresAt),
+		Bounds:         r.Bounds,
 	}
 }
 

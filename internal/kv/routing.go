@@ -94,7 +94,8 @@ func (t *Routing) Node(name string) (wire.Node, bool) {
 }
 
 // ErrNoTable refuses a request that needs the slot table before it is known.
-var ErrNoTable = wire.Errorf(wire.CodeNotReady, "the slot table is not known yet: GET /v1/health/ready says what this node waits for")
+var ErrNoTable = wire.Errorf(wire.CodeNotReady,
+	"the slot table is not known yet: GET /v1/health/ready says what this node waits for")
 
 // MemberOf returns the name and the addresses of a node.
 func MemberOf(n wire.Node) wire.Member {

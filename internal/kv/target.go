@@ -82,7 +82,9 @@ func FinalError(err error) error {
 	if !noReply.Sent {
 		return wire.Errorf(wire.CodeUnreachable, "%v: try again", noReply)
 	}
-	return wire.Errorf(wire.CodeUnknownOutcome, "%v: the write may or may not take effect; read the key, or repeat the write under its Idempotency-Key", noReply)
+	return wire.Errorf(wire.CodeUnknownOutcome,
+		"%v: the write may or may not take effect; read the key, or repeat the write under its Idempotency-Key",
+		noReply)
 }
 
 // ReadError is like FinalError, for a read. A read changes nothing, so a lost reply does not make

@@ -94,7 +94,8 @@ func Refusal(result store.Result) *wire.Error {
 	_, code := statusOf(result.Code)
 	detail := writeDetail(&Request{}, result)
 	if code == wire.CodeTransactionConflict {
-		detail = "other transactions hold some of the keys, and nothing was executed: try again after a short random pause"
+		detail = "other transactions hold some of the keys, and nothing was executed: " +
+			"try again after a short random pause"
 	}
 	return wire.Errorf(code, "%s", detail)
 }

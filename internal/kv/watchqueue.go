@@ -87,9 +87,15 @@ func (q *WatchQueue) push(update WatchUpdate, copied int64) {
 	}
 	switch {
 	case q.mu.started && (len(q.mu.updates) >= maxQueuedUpdates || q.mu.bytes > maxQueuedBytes):
-		update = WatchUpdate{Err: wire.Errorf(wire.CodeWatchSlow, "the changes were read too slowly, and too many are queued: resume the watch after the last event id")}
+		update = WatchUpdate{
+			Err: wire.Errorf(wire.CodeWatchSlow,
+				"the changes were read too slowly, and too many are queued: resume the watch after the last event id"),
+		}
 	case copied > 0 && !q.mu.copies.Take(copied):
-		update = WatchUpdate{Err: wire.Errorf(wire.CodeWatchSlow, "this node has no memory for more unread changes: resume the watch after the last event id")}
+		update = WatchUpdate{
+			Err: wire.Errorf(wire.CodeWatchSlow,
+				"this node has no memory for more unread changes: resume the watch after the last event id"),
+		}
 	}
 	q.mu.updates = append(q.mu.updates, update)
 	q.mu.ended = update.Err != nil

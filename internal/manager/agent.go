@@ -39,7 +39,12 @@ func (a *Agent) replicas(ctx context.Context) (all []wire.NodeStatus) {
 
 // Details returns what the console needs besides the report.
 func (a *Agent) Details(context.Context) (kv.NodeDetails, error) {
-	return kv.NodeDetails{Name: a.node, Slots: a.host.SlotUsage(), FindingSeconds: a.findings.Seconds(), History: a.history()}, nil
+	return kv.NodeDetails{
+		Name:           a.node,
+		Slots:          a.host.SlotUsage(),
+		FindingSeconds: a.findings.Seconds(),
+		History:        a.history(),
+	}, nil
 }
 
 // Plan returns what this node would do as the leader of shard 0.

@@ -68,7 +68,12 @@ func (a *autoSplitter) splitIfNeeded(ctx context.Context, o observation) {
 	if !o.table.Settings.AutoSplit || len(o.table.Splits) > 0 || !o.allReplicasServe() {
 		return
 	}
-	wanted, found := placement.NextSplit(o.cluster, placement.SplitLimits{Bytes: a.limits.Bytes, Load: a.limits.Load, After: a.limits.After, Shards: store.MaxShards})
+	wanted, found := placement.NextSplit(o.cluster, placement.SplitLimits{
+		Bytes:  a.limits.Bytes,
+		Load:   a.limits.Load,
+		After:  a.limits.After,
+		Shards: store.MaxShards,
+	})
 	if !found {
 		return
 	}
@@ -76,7 +81,8 @@ func (a *autoSplitter) splitIfNeeded(ctx context.Context, o observation) {
 	defer cancel()
 	split, err := a.divide(ctx, wanted)
 	if err != nil && wire.AsError(err).Code == wire.CodeConflict {
-		a.log.Info("a shard is not split, because that would not help", "shard", wanted.Shard, "reason", wanted.Reason, "refusal", wire.AsError(err).Detail)
+		a.log.Info("a shard is not split, because that would not help",
+			"shard", wanted.Shard, "reason", wanted.Reason, "refusal", wire.AsError(err).Detail)
 		a.remember(splitAttempt{Split: wanted, at: time.Now(), refusal: wire.AsError(err).Detail})
 		return
 	}
@@ -85,19 +91,23 @@ func (a *autoSplitter) splitIfNeeded(ctx context.Context, o observation) {
 		split, err = changeSplit(ctx, a.shards, 0, store.CommandPlanAutomaticSplit, split)
 	}
 	if err != nil {
-		a.log.Info("an automatic split was not confirmed", "shard", wanted.Shard, "reason", wanted.Reason, "outcome", wire.AsError(err).Outcome(), "error", err)
+		a.log.Info("an automatic split was not confirmed",
+			"shard", wanted.Shard, "reason", wanted.Reason, "outcome", wire.AsError(err).Outcome(), "error", err)
 		return
 	}
-	a.log.Info("splitting a shard automatically", "shard", wanted.Shard, "new_shard", split.NewShard, "reason", wanted.Reason)
+	a.log.Info("splitting a shard automatically",
+		"shard", wanted.Shard, "new_shard", split.NewShard, "reason", wanted.Reason)
 	a.remember(splitAttempt{Split: wanted, at: time.Now(), newShard: split.NewShard})
-	a.busy.note(fmt.Sprint(wanted.Shard), true, time.Now()) // reset the busy time here, because no pass may see the split in progress
+	// reset the busy time here, because no pass may see the split in progress
+	a.busy.note(fmt.Sprint(wanted.Shard), true, time.Now())
 }
 
 // allReplicasServe reports whether each shard has a leader, and each voter is ready.
 func (o *observation) allReplicasServe() bool {
 	return !slices.ContainsFunc(o.shards, func(shard wire.Shard) bool {
 		leader, isLed := o.leaders[shard]
-		return !isLed || slices.ContainsFunc(leader.Configuration.Voters, func(id string) bool { return !o.isReady(shard, id) })
+		return !isLed ||
+			slices.ContainsFunc(leader.Configuration.Voters, func(id string) bool { return !o.isReady(shard, id) })
 	})
 }
 
@@ -128,7 +138,13 @@ func (a *autoSplitter) recent(now time.Time) []splitAttempt {
 // describe lists the recent attempts for the plan.
 func (a *autoSplitter) describe(now time.Time) (all []wire.AutomaticSplit) {
 	for _, s := range a.recent(now) {
-		all = append(all, wire.AutomaticSplit{Shard: s.Shard, NewShard: s.newShard, Reason: s.Reason, Refusal: s.refusal, Seconds: now.Sub(s.at).Seconds()})
+		all = append(all, wire.AutomaticSplit{
+			Shard:    s.Shard,
+			NewShard: s.newShard,
+			Reason:   s.Reason,
+			Refusal:  s.refusal,
+			Seconds:  now.Sub(s.at).Seconds(),
+		})
 	}
 	return all
 }

@@ -24,7 +24,12 @@ func newBusyCluster() *busyCluster {
 	c := &busyCluster{fakeCluster: newFakeCluster("a", "b", "c")}
 	c.routing.Table.Settings.AutoSplit = true
 	c.observer = &observer{dir: c, replaceAfter: time.Hour}
-	c.splits = &autoSplitter{shards: c, limits: SplitLimits{Load: 5000, After: 5 * time.Minute}, timeout: time.Second, log: discardLog()}
+	c.splits = &autoSplitter{
+		shards:  c,
+		limits:  SplitLimits{Load: 5000, After: 5 * time.Minute},
+		timeout: time.Second,
+		log:     discardLog(),
+	}
 	c.splits.divide = func(context.Context, placement.Split) (store.Split, error) {
 		c.asked++
 		return store.Split{}, c.refusal
@@ -55,7 +60,8 @@ func TestOnlyLastingLoadSplitsAShard(t *testing.T) {
 		if n := c.run(7*time.Minute, 10_000); n != 1 || c.leader.changes[0] != store.CommandPlanAutomaticSplit {
 			t.Fatalf("after seven minutes: %v", c.leader.changes)
 		}
-		if shown := c.splits.describe(time.Now()); len(shown) != 1 || shown[0].Reason == "" || len(c.splits.describe(time.Now().Add(time.Hour))) > 0 {
+		shown := c.splits.describe(time.Now())
+		if len(shown) != 1 || shown[0].Reason == "" || len(c.splits.describe(time.Now().Add(time.Hour))) > 0 {
 			t.Errorf("the plan has %+v", shown)
 		}
 	})
@@ -63,8 +69,10 @@ func TestOnlyLastingLoadSplitsAShard(t *testing.T) {
 
 func TestNoAutomaticSplit(t *testing.T) {
 	for name, change := range map[string]func(*busyCluster){
-		"it is turned off":      func(c *busyCluster) { c.routing.Table.Settings.AutoSplit = false },
-		"another split goes on": func(c *busyCluster) { c.routing.Table.Splits = []wire.Split{{Shard: 5, NewShard: 6}} },
+		"it is turned off": func(c *busyCluster) { c.routing.Table.Settings.AutoSplit = false },
+		"another split goes on": func(c *busyCluster) {
+			c.routing.Table.Splits = []wire.Split{{Shard: 5, NewShard: 6}}
+		},
 		"a replica catches up":  func(c *busyCluster) { c.nodes["c"].status.Ready = false },
 		"a shard has no leader": func(c *busyCluster) { c.routing.Table.Slots = []wire.Shard{0, 1} },
 	} {

@@ -68,7 +68,8 @@ func (b *balancer) invite(ctx context.Context, wiped []wire.Node) {
 	defer cancel()
 	for _, n := range wiped {
 		if err := b.host.Invite(ctx, n.PeerAddress, b.dir.Routing().Table); err != nil {
-			b.log.Info("a node that has lost its data was not told which cluster it belongs to", "node", n.Name, "error", err)
+			b.log.Info("a node that has lost its data was not told which cluster it belongs to",
+				"node", n.Name, "error", err)
 		}
 	}
 }
@@ -96,7 +97,9 @@ func (w leaderMoves) isDue(shard wire.Shard, node string) bool {
 
 func (w leaderMoves) forgetUnplanned(plan placement.Plan) {
 	maps.DeleteFunc(w, func(shard wire.Shard, _ leaderMove) bool {
-		return !slices.ContainsFunc(plan.Steps, func(s placement.Step) bool { return s.Kind == placement.MoveLeader && s.Shard == shard })
+		return !slices.ContainsFunc(plan.Steps, func(s placement.Step) bool {
+			return s.Kind == placement.MoveLeader && s.Shard == shard
+		})
 	})
 }
 
@@ -106,7 +109,8 @@ func (w leaderMoves) forgetUnplanned(plan placement.Plan) {
 func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
-	b.registerReadReplicas(ctx, o) // do this first, so that routers stop depending on a read replica that is removed below
+	// do this first, so that routers stop depending on a read replica that is removed below
+	b.registerReadReplicas(ctx, o)
 	busy := map[wire.Shard]bool{}
 	for _, shard := range o.cluster.Shards {
 		leader := o.leaders[shard.Number]
@@ -123,7 +127,8 @@ func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	b.limit.update(&o, time.Now())
 	for _, step := range plan.Steps {
 		shard := step.Shard
-		if busy[shard] || isSplitting(b.dir.Routing().Table, shard) && !o.isReplacingNode() || step.Kind == placement.MoveLeader && !b.moves.isDue(shard, step.Node) {
+		if busy[shard] || (isSplitting(b.dir.Routing().Table, shard) && !o.isReplacingNode()) ||
+			(step.Kind == placement.MoveLeader && !b.moves.isDue(shard, step.Node)) {
 			continue
 		}
 		busy[shard] = true // set even if the step has to wait, because the shard's next step may remove a replica
@@ -188,7 +193,11 @@ func (b *balancer) addLearner(ctx context.Context, leader wire.NodeStatus, node 
 	if !known {
 		return errors.New("node " + node + " is gone")
 	}
-	request := wire.NewReplica{Shard: leader.Shard, Configuration: leader.Configuration.Index, Members: b.memberAddresses(leader)}
+	request := wire.NewReplica{
+		Shard:         leader.Shard,
+		Configuration: leader.Configuration.Index,
+		Members:       b.memberAddresses(leader),
+	}
 	id, err := b.dir.Node(n).AddReplica(ctx, request)
 	if err != nil {
 		return err

@@ -49,8 +49,9 @@ func (l *copyLimit) update(o *observation, now time.Time) {
 // is already receiving too much or has no space for it yet. The voters of urgent shards never wait.
 func (l *copyLimit) mustWait(o *observation, step placement.Step) bool {
 	leader, incoming := o.leaders[step.Shard], l.incoming[step.Node]
-	beginsCopy := (step.Kind == placement.AddReplica || step.Kind == placement.AddReadReplica) && memberOn(leader, step.Node) == ""
-	isEarly := step.Waits || incoming > 0 && incoming+step.Bytes > maxIncomingBytes
+	beginsCopy := (step.Kind == placement.AddReplica || step.Kind == placement.AddReadReplica) &&
+		memberOn(leader, step.Node) == ""
+	isEarly := step.Waits || (incoming > 0 && incoming+step.Bytes > maxIncomingBytes)
 	return beginsCopy && isEarly && (step.Kind == placement.AddReadReplica || !o.isUrgent(leader))
 }
 

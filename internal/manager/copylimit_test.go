@@ -22,16 +22,29 @@ func TestLargeCopiesToOneNodeWait(t *testing.T) {
 		"no room yet":                {1, func(_ *observation, s *placement.Step) { s.Waits = true }, false},
 		"another node":               {large, func(_ *observation, s *placement.Step) { s.Node = "n5" }, true},
 		"the copy that is under way": {large, func(_ *observation, s *placement.Step) { s.Shard = 1 }, true},
-		"no copy":                    {large, func(_ *observation, s *placement.Step) { s.Kind = placement.RemoveReplica }, true},
-		"the first has caught up":    {large, func(o *observation, _ *placement.Step) { o.reports["n4"].Replicas[0].Ready = true }, true},
-		"the first is lost":          {large, func(o *observation, _ *placement.Step) { o.reports["n4"].Has = nil }, true},
-		"a voter is unreachable":     {large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].UnreachableFor = 1 }, true},
-		"the disk of a voter fails":  {large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].DiskFails = true }, true},
-		"a voter is lost":            {large, func(o *observation, _ *placement.Step) { o.reports["n3"].Has = nil }, true},
-		"the shard is being split":   {large, func(o *observation, _ *placement.Step) { o.parents = map[wire.Shard]wire.Shard{3: 2} }, true},
-		"the shard is split off":     {large, func(o *observation, _ *placement.Step) { o.parents = map[wire.Shard]wire.Shard{2: 0} }, true},
+		"no copy": {
+			large, func(_ *observation, s *placement.Step) { s.Kind = placement.RemoveReplica }, true,
+		},
+		"the first has caught up": {
+			large, func(o *observation, _ *placement.Step) { o.reports["n4"].Replicas[0].Ready = true }, true,
+		},
+		"the first is lost": {large, func(o *observation, _ *placement.Step) { o.reports["n4"].Has = nil }, true},
+		"a voter is unreachable": {
+			large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].UnreachableFor = 1 }, true,
+		},
+		"the disk of a voter fails": {
+			large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].DiskFails = true }, true,
+		},
+		"a voter is lost": {large, func(o *observation, _ *placement.Step) { o.reports["n3"].Has = nil }, true},
+		"the shard is being split": {
+			large, func(o *observation, _ *placement.Step) { o.parents = map[wire.Shard]wire.Shard{3: 2} }, true,
+		},
+		"the shard is split off": {
+			large, func(o *observation, _ *placement.Step) { o.parents = map[wire.Shard]wire.Shard{2: 0} }, true,
+		},
 	} {
-		o, step := copyingToN4(test.bytes), placement.Step{Kind: placement.AddReplica, Shard: 2, Node: "n4", Bytes: test.bytes}
+		o := copyingToN4(test.bytes)
+		step := placement.Step{Kind: placement.AddReplica, Shard: 2, Node: "n4", Bytes: test.bytes}
 		test.change(&o, &step)
 		var limit copyLimit
 		limit.update(&o, time.Now())
@@ -68,10 +81,20 @@ func copyingToN4(bytes int64) observation {
 	voters := []string{"n1", "n2", "n3"}
 	o := observation{
 		leaders: map[wire.Shard]wire.NodeStatus{
-			1: {Shard: 1, Bytes: uint64(bytes), Configuration: wire.ShardMembers{Voters: voters, Learners: []string{"n4~a"}}},
+			1: {
+				Shard:         1,
+				Bytes:         uint64(bytes),
+				Configuration: wire.ShardMembers{Voters: voters, Learners: []string{"n4~a"}},
+			},
 			2: {Shard: 2, Bytes: uint64(bytes), Configuration: wire.ShardMembers{Voters: voters}},
 		},
-		reports: map[string]*wire.NodeReport{"n4": {Joined: true, Has: map[wire.Shard]string{1: "n4~a"}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a"}}}},
+		reports: map[string]*wire.NodeReport{
+			"n4": {
+				Joined:   true,
+				Has:      map[wire.Shard]string{1: "n4~a"},
+				Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a"}},
+			},
+		},
 	}
 	for _, node := range voters {
 		o.cluster.Nodes = append(o.cluster.Nodes, placement.Node{Name: node})

@@ -79,7 +79,12 @@ func (n *fakeNode) call(ctx context.Context) error {
 }
 
 func (n *fakeNode) Report(ctx context.Context) (wire.NodeReport, error) {
-	return wire.NodeReport{Joined: true, DiskState: "ok", Has: map[wire.Shard]string{0: n.status.ReplicaID}, Replicas: []wire.NodeStatus{n.status}}, n.call(ctx)
+	return wire.NodeReport{
+		Joined:    true,
+		DiskState: "ok",
+		Has:       map[wire.Shard]string{0: n.status.ReplicaID},
+		Replicas:  []wire.NodeStatus{n.status},
+	}, n.call(ctx)
 }
 
 func (n *fakeNode) AddReplica(ctx context.Context, _ wire.NewReplica) (string, error) {

@@ -90,17 +90,21 @@ func halfOfWeight(owned store.BucketSet, weights kv.Weights) (leaving store.Buck
 	if total == 0 {
 		return "", "there is nothing to divide"
 	}
-	slots := slices.SortedFunc(maps.Keys(bySlot), func(a, b store.Slot) int { return cmp.Or(cmp.Compare(bySlot[b], bySlot[a]), cmp.Compare(a, b)) })
+	slots := slices.SortedFunc(maps.Keys(bySlot), func(a, b store.Slot) int {
+		return cmp.Or(cmp.Compare(bySlot[b], bySlot[a]), cmp.Compare(a, b))
+	})
 	best := lighterSide(owned, slots, bySlot)
 	if best.share(total) < evenFraction {
 		rest := lighterSide(owned, slots[1:], bySlot)
-		if divided := rest.withPartOf(owned.InSlot(slots[0]), weights, total); divided.share(total) > best.share(total) {
+		divided := rest.withPartOf(owned.InSlot(slots[0]), weights, total)
+		if divided.share(total) > best.share(total) {
 			best = divided
 		}
 	}
 	if best.share(total) < usefulFraction {
 		percent := 100 * float64(weights.Of(heaviest)) / float64(total)
-		return "", fmt.Sprintf("%.0f %% of it is in bucket %d of slot %d, probably in one key that ends with %q", percent, heaviest.NumberInSlot(), heaviest.Slot(), []byte{byte(heaviest.Slot())})
+		return "", fmt.Sprintf("%.0f %% of it is in bucket %d of slot %d, probably in one key that ends with %q",
+			percent, heaviest.NumberInSlot(), heaviest.Slot(), []byte{byte(heaviest.Slot())})
 	}
 	return best.buckets, ""
 }

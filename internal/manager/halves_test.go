@@ -73,7 +73,8 @@ func TestLargestOfTwelveShardsHasAtMost17Percent(t *testing.T) {
 		"user:N:profile": func(n int) string { return fmt.Sprintf("user:%d:profile", n) },
 		"order:N":        func(n int) string { return fmt.Sprint("order:", n) },
 		"UUIDs": func(int) string {
-			return fmt.Sprintf("%08x-%04x-4%03x-a%03x-%012x", random.Uint32(), random.IntN(1<<16), random.IntN(1<<12), random.IntN(1<<12), random.Int64N(1<<48))
+			return fmt.Sprintf("%08x-%04x-4%03x-a%03x-%012x",
+				random.Uint32(), random.IntN(1<<16), random.IntN(1<<12), random.IntN(1<<12), random.Int64N(1<<48))
 		},
 		// the endings of an English dictionary, and of the files of a Go installation
 		"words": func(int) string {
@@ -120,8 +121,10 @@ func TestSlotIsDividedOnlyIfThatIsNeededAndHelps(t *testing.T) {
 		"one slot":               {many("a", 1000), true, ""},
 		"three equal slots":      {slices.Concat(many("a", 500), many("b", 500), many("c", 500)), true, ""},
 		"two hot keys":           {slices.Repeat([]string{"hot-a", "hotter-a"}, 500), true, ""},
-		"one hot key":            {append(many("a", 100), slices.Repeat([]string{"hot-a"}, 900)...), false, `90 % of it is in bucket`},
-		"nothing":                {nil, false, "nothing to divide"},
+		"one hot key": {
+			append(many("a", 100), slices.Repeat([]string{"hot-a"}, 900)...), false, `90 % of it is in bucket`,
+		},
+		"nothing": {nil, false, "nothing to divide"},
 	} {
 		weights := weightsOf(test.keys...)
 		leaving, problem := halfOfWeight(store.AllBuckets(), weights)
@@ -129,7 +132,9 @@ func TestSlotIsDividedOnlyIfThatIsNeededAndHelps(t *testing.T) {
 			t.Errorf("%s: the problem is %q", name, problem)
 		}
 		share := float64(weightIn(leaving, weights)) / float64(len(test.keys))
-		if problem == "" && (share < evenFraction || share > 1-evenFraction || strings.Contains(leaving.String(), ":") != test.divides) {
+		if problem == "" &&
+			(share < evenFraction || share > 1-evenFraction ||
+				strings.Contains(leaving.String(), ":") != test.divides) {
 			t.Errorf("%s: %v leave, with a share of %.2f", name, leaving, share)
 		}
 	}
@@ -143,12 +148,16 @@ func TestSplitOfAllKeepsTheRuleUntilASplitByWeight(t *testing.T) {
 		t.Errorf("the shards are %v, want %v", shards, want)
 	}
 	shards.split(1, store.WholeSlots('a'))
-	for function, shards := range map[store.SlotFunction]shardBuckets{store.LastByte: shards, store.Hash: store.Hash.FirstBuckets(3)} {
+	for function, shards := range map[store.SlotFunction]shardBuckets{
+		store.LastByte: shards,
+		store.Hash:     store.Hash.FirstBuckets(3),
+	} {
 		before := slices.Clone(shards)
 		shards.splitAll(function)
 		for shard, owned := range before {
 			for slot := range owned.Slots {
-				if difference := 2*shards[shard].InSlot(slot).Len() - owned.InSlot(slot).Len(); difference < -1 || difference > 1 {
+				difference := 2*shards[shard].InSlot(slot).Len() - owned.InSlot(slot).Len()
+				if difference < -1 || difference > 1 {
 					t.Fatalf("%v: shard %d had %v, and keeps %v", function, shard, owned, shards[shard])
 				}
 			}

@@ -49,7 +49,8 @@ func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 	if passed <= 0 {
 		return int64(s.perSecond)
 	}
-	if s.replica == leader.ReplicaID && leader.Operations >= s.operations { // the counters are not comparable after a leader change or a restart
+	// the counters are not comparable after a leader change or a restart
+	if s.replica == leader.ReplicaID && leader.Operations >= s.operations {
 		present := float64(leader.Operations-s.operations) / passed.Seconds()
 		s.perSecond += (present - s.perSecond) * (1 - math.Exp(-passed.Seconds()/cmp.Or(l.time, loadTime).Seconds()))
 	}
@@ -122,7 +123,8 @@ func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads []slotLoa
 			at := slotOnNode{slotOfShard{usage.Slot, usage.Shard}, node.Name}
 			l.counters[at], newest[usage.Shard] = usage.Operations, max(newest[usage.Shard], usage.Index)
 			if old, known := before.counters[at]; known && passed > 0 && passed <= maxLoadInterval {
-				operations[at.slotOfShard] += usage.Operations - min(old, usage.Operations) // a restart resets the counter
+				// a restart resets the counter
+				operations[at.slotOfShard] += usage.Operations - min(old, usage.Operations)
 			}
 		}
 	}
@@ -132,7 +134,9 @@ func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads []slotLoa
 			at := slotOfShard{usage.Slot, usage.Shard}
 			if usage.Index == newest[usage.Shard] && !listed[at] && usage.Bytes+operations[at] > 0 {
 				load := math.Round(10*float64(operations[at])/max(passed, time.Millisecond).Seconds()) / 10
-				listed[at], loads = true, append(loads, slotLoad{usage.Shard, usage.Slot, usage.Keys, usage.Bytes, load})
+				listed[at], loads = true, append(loads, slotLoad{
+					usage.Shard, usage.Slot, usage.Keys, usage.Bytes, load,
+				})
 			}
 		}
 	}

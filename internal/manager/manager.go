@@ -16,9 +16,10 @@ type Config struct {
 	Shards    Shards
 	Leaders   Leaders
 
-	Host     Host               // nil in a standalone router
-	Node     string             // the name of this node or router
-	NotReady func() []string    // returns the reasons why this server is not ready, other than the state of its replicas
+	Host Host   // nil in a standalone router
+	Node string // the name of this node or router
+	// returns the reasons why this server is not ready, other than the state of its replicas
+	NotReady func() []string
 	History  func() []kv.Sample // returns this server's recent metric samples
 
 	RequestTimeout time.Duration // time limit for one change to the cluster
@@ -95,21 +96,53 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	dir, shards, timeout, log := cfg.Directory, cfg.Shards, cfg.RequestTimeout, cfg.Logger
 	observer := &observer{dir: dir, replaceAfter: cfg.ReplaceAfter}
-	observer.loads.time = min(loadTime, cfg.Splits.After/5) // after a short peak, the average must drop again before Splits.After has passed
+	// after a short peak, the average must drop again before Splits.After has passed
+	observer.loads.time = min(loadTime, cfg.Splits.After/5)
 	splits := &autoSplitter{shards: shards, limits: cfg.Splits, timeout: timeout, log: log}
 	m := &Manager{
-		Planner:  &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, splits: splits, node: cfg.Node},
-		Nodes:    &NodeAdmin{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, leaderWait: cfg.LeaderWait},
+		Planner: &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, splits: splits, node: cfg.Node},
+		Nodes: &NodeAdmin{
+			dir:        dir,
+			shards:     shards,
+			host:       cfg.Host,
+			observer:   observer,
+			timeout:    timeout,
+			leaderWait: cfg.LeaderWait,
+		},
 		Shards:   &ShardAdmin{dir: dir, shards: shards, leaders: cfg.Leaders, timeout: timeout},
 		Settings: &SettingsAdmin{dir: dir, shards: shards, timeout: timeout},
 	}
 	if cfg.Host != nil {
 		started := time.Now()
 		splits.divide = m.Shards.divideFor
-		m.Agent = &Agent{dir: dir, host: cfg.Host, planner: m.Planner, node: cfg.Node, started: started, notReady: cfg.NotReady, history: cfg.History}
-		m.Registrar = &Registrar{dir: dir, shards: shards, started: started, timeout: timeout, replaceAfter: cfg.ReplaceAfter, log: log}
+		m.Agent = &Agent{
+			dir:      dir,
+			host:     cfg.Host,
+			planner:  m.Planner,
+			node:     cfg.Node,
+			started:  started,
+			notReady: cfg.NotReady,
+			history:  cfg.History,
+		}
+		m.Registrar = &Registrar{
+			dir:          dir,
+			shards:       shards,
+			started:      started,
+			timeout:      timeout,
+			replaceAfter: cfg.ReplaceAfter,
+			log:          log,
+		}
 		splitter := &splitter{dir: dir, shards: shards, timeout: timeout, log: log}
-		balancer := &balancer{dir: dir, shards: shards, host: cfg.Host, observer: observer, splits: splits, timeout: timeout, log: log, moves: leaderMoves{}}
+		balancer := &balancer{
+			dir:      dir,
+			shards:   shards,
+			host:     cfg.Host,
+			observer: observer,
+			splits:   splits,
+			timeout:  timeout,
+			log:      log,
+			moves:    leaderMoves{},
+		}
 		m.loops = append(m.loops, m.Registrar.shardLoop, splitter.run, balancer.run, m.Agent.findingsLoop)
 	}
 	m.Status = &Status{dir: dir, local: m.Agent}

@@ -38,7 +38,8 @@ func TestDrainNeedsASpareNodeButCancellingDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newFakeCluster("a", "b", "c")
 		nodes := c.manager().Nodes
-		if _, err := nodes.SetDraining(t.Context(), wire.Node{Name: "c"}, true); err == nil || wire.AsError(err).Code != wire.CodeConflict {
+		if _, err := nodes.SetDraining(t.Context(), wire.Node{Name: "c"}, true); err == nil ||
+			wire.AsError(err).Code != wire.CodeConflict {
 			t.Errorf("drain: %v", err)
 		}
 		_, err := nodes.SetDraining(t.Context(), wire.Node{Name: "c", Draining: true}, false)
@@ -53,7 +54,10 @@ func TestDrainNeedsASpareNodeButCancellingDoesNot(t *testing.T) {
 func TestSplitThatEndsDuringALookLosesNoMember(t *testing.T) {
 	c := newFakeCluster("n3")
 	c.routing.Table.Splits = []wire.Split{{Shard: 0, NewShard: 1}}
-	c.leader.onCall = func(context.Context) error { c.routing.Table.Splits = nil; return nil }
+	c.leader.onCall = func(context.Context) error {
+		c.routing.Table.Splits = nil
+		return nil
+	}
 	if o := (&observer{dir: c}).observe(t.Context()); o.reports["n3"] == nil || o.isLost(1, "n3") {
 		t.Errorf("the node has reported %+v; lost: %t", o.reports["n3"], o.isLost(1, "n3"))
 	}
@@ -83,7 +87,11 @@ func TestOnlyADrainedEmptyNodeIsRemoved(t *testing.T) {
 		"with a learner":    {true, []string{"d"}, false},
 	} {
 		c := newFakeCluster("a", "b", "c", "d")
-		c.leader.status.Configuration = wire.ShardMembers{Index: 1, Voters: []string{"a", "b", "c"}, Learners: test.learners}
+		c.leader.status.Configuration = wire.ShardMembers{
+			Index:    1,
+			Voters:   []string{"a", "b", "c"},
+			Learners: test.learners,
+		}
 		c.routing.Table.Nodes[3].Draining = test.isDraining
 		err := c.manager().Nodes.Remove(t.Context(), c.routing.Table.Nodes[3])
 		if isRemoved := len(c.leader.changes) > 0; isRemoved != test.want || (err == nil) != test.want {

@@ -47,7 +47,8 @@ func (a *NodeAdmin) Find(name string) (wire.Node, error) {
 	for _, n := range routing.Table.Nodes {
 		names = append(names, n.Name)
 	}
-	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s", kv.Quote(name), strings.Join(names, ", "))
+	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s",
+		kv.Quote(name), strings.Join(names, ", "))
 }
 
 // SetDraining starts or cancels the drain of a node, which moves its replicas and leaders to other
@@ -88,10 +89,14 @@ func (a *NodeAdmin) Remove(ctx context.Context, node wire.Node) error {
 func (o *observation) mayRemove(node wire.Node) error {
 	for _, shard := range slices.Sorted(maps.Keys(o.leaders)) {
 		if memberOn(o.leaders[shard], node.Name) != "" {
-			return wire.Errorf(wire.CodeConflict, "node %s has a replica of shard %d: drain the node first, and wait until its replicas are elsewhere", node.Name, shard)
+			return wire.Errorf(wire.CodeConflict,
+				"node %s has a replica of shard %d: drain the node first, and wait until its replicas are elsewhere",
+				node.Name, shard)
 		}
 	}
-	if !slices.ContainsFunc(o.table.Nodes, func(n wire.Node) bool { return n.Name == node.Name && n.Disk == node.Disk && n.Draining }) {
+	if !slices.ContainsFunc(o.table.Nodes, func(n wire.Node) bool {
+		return n.Name == node.Name && n.Disk == node.Disk && n.Draining
+	}) {
 		return wire.Errorf(wire.CodeConflict, "node %s may get replicas at any time: drain the node first", node.Name)
 	}
 	return nil
@@ -129,12 +134,16 @@ func (a *NodeAdmin) letLeave(ctx context.Context, kind store.CommandKind, node w
 func (a *NodeAdmin) changeNode(ctx context.Context, change kv.NodeChange) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	return a.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error { return to.Admin.ChangeNode(ctx, change) })
+	return a.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error {
+		return to.Admin.ChangeNode(ctx, change)
+	})
 }
 
 // PlanDrain returns the steps that would move the replicas off a node, and the names of the nodes
 // that would remain. If the replicas cannot move, the error says why.
-func (a *NodeAdmin) PlanDrain(ctx context.Context, node string) (steps []wire.PlacementStep, staying []string, err error) {
+func (a *NodeAdmin) PlanDrain(
+	ctx context.Context, node string,
+) (steps []wire.PlacementStep, staying []string, err error) {
 	o, err := a.observeAllShards(ctx, node)
 	if err != nil {
 		return nil, nil, err
@@ -160,11 +169,14 @@ func (o *observation) planDrain(node string) (steps []wire.PlacementStep, stayin
 func (a *NodeAdmin) observeAllShards(ctx context.Context, node string) (observation, error) {
 	for end := time.Now().Add(a.leaderWait / 2); ; await.Sleep(ctx, movingInterval) {
 		o := a.observer.observe(ctx)
-		if !slices.ContainsFunc(a.dir.Routing().Shards(), func(shard wire.Shard) bool { return o.leaders[shard].Node == "" }) {
+		if !slices.ContainsFunc(a.dir.Routing().Shards(), func(shard wire.Shard) bool {
+			return o.leaders[shard].Node == ""
+		}) {
 			return o, nil
 		}
 		if ctx.Err() != nil || time.Now().After(end) {
-			return o, wire.Errorf(wire.CodeNotReady, "not every shard has a leader at the moment, so it is not known whether a shard needs node %s: try again", node)
+			return o, wire.Errorf(wire.CodeNotReady, "not every shard has a leader at the moment, so it is not known "+
+				"whether a shard needs node %s: try again", node)
 		}
 	}
 }

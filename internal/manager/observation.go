@@ -23,13 +23,20 @@ type observation struct {
 }
 
 func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable time.Duration) {
-	node := placement.Node{Name: n.Name, Zone: n.Zone, UnreachableFor: unreachable, Draining: n.Draining, NonVoting: n.NonVoting}
+	node := placement.Node{
+		Name:           n.Name,
+		Zone:           n.Zone,
+		UnreachableFor: unreachable,
+		Draining:       n.Draining,
+		NonVoting:      n.NonVoting,
+	}
 	if report != nil {
 		node.Capacity, node.FreeBytes = int64(report.Capacity), int64(report.Quota)
 		for _, s := range report.Replicas {
 			node.FreeBytes -= int64(s.Bytes)
 			// A leader that has not applied its log yet does not know the members of its shard.
-			if known, has := o.leaders[s.Shard]; s.Role == "leader" && s.Configuration.Index > 0 && (!has || s.Term > known.Term) {
+			known, has := o.leaders[s.Shard]
+			if s.Role == "leader" && s.Configuration.Index > 0 && (!has || s.Term > known.Term) {
 				o.leaders[s.Shard] = s
 			}
 		}
@@ -97,7 +104,9 @@ func (o *observation) isLost(shard wire.Shard, id string) bool {
 // isReady reports whether a member of a shard has caught up and can serve.
 func (o *observation) isReady(shard wire.Shard, id string) bool {
 	report := o.reports[kv.NodeOf(id)]
-	return report != nil && slices.ContainsFunc(report.Replicas, func(s wire.NodeStatus) bool { return s.Shard == shard && s.ReplicaID == id && s.Ready })
+	return report != nil && slices.ContainsFunc(report.Replicas, func(s wire.NodeStatus) bool {
+		return s.Shard == shard && s.ReplicaID == id && s.Ready
+	})
 }
 
 // needsVote reports whether id is a ready voter whose removal would leave the shard without a
@@ -162,7 +171,8 @@ func (o *observation) mayStop(node string, shards []wire.Shard) error {
 			}
 		}
 		if 2*ready <= len(s.Voters) {
-			return fmt.Errorf("without node %s there is no majority of shard %d: first wait until node %s is ready", node, s.Number, behind)
+			return fmt.Errorf("without node %s there is no majority of shard %d: first wait until node %s is ready",
+				node, s.Number, behind)
 		}
 	}
 	return nil
@@ -175,7 +185,8 @@ const maxLag = 500
 // isUpToDate reports whether a node's replica is ready, and follows this leader closely.
 func (o *observation) isUpToDate(leader wire.NodeStatus, node string) bool {
 	s := o.replicaOn(node, leader.Shard)
-	return o.isReady(leader.Shard, memberOn(leader, node)) && s.Leader == leader.Node && s.LastLogIndex+maxLag >= leader.CommitIndex
+	return o.isReady(leader.Shard, memberOn(leader, node)) && s.Leader == leader.Node &&
+		s.LastLogIndex+maxLag >= leader.CommitIndex
 }
 
 // copies returns the progress of every replica that is being added, ordered by shard.

@@ -45,10 +45,13 @@ func TestOnlyReadyMembersVote(t *testing.T) {
 		replicas []wire.NodeStatus
 		want     bool
 	}{
-		"ready":                {[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a", Ready: true}}, true},
-		"catches up":           {[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a"}}, false},
-		"another one is ready": {[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4", Ready: true}, {Shard: 2, ReplicaID: "n4~a", Ready: true}}, false},
-		"not made yet":         {nil, false},
+		"ready":      {[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a", Ready: true}}, true},
+		"catches up": {[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a"}}, false},
+		"another one is ready": {
+			[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4", Ready: true}, {Shard: 2, ReplicaID: "n4~a", Ready: true}},
+			false,
+		},
+		"not made yet": {nil, false},
 	} {
 		o := observation{reports: map[string]*wire.NodeReport{"n4": {Replicas: test.replicas}}}
 		if got := o.isReady(1, "n4~a"); got != test.want {
@@ -82,7 +85,11 @@ func TestOutageEndsWithChecks(t *testing.T) {
 }
 
 func TestReplicaThatLagsCannotReplaceOneThatStops(t *testing.T) {
-	leader := wire.NodeStatus{Node: "n1", CommitIndex: 10_000, Configuration: wire.ShardMembers{Voters: []string{"n1", "n2"}}}
+	leader := wire.NodeStatus{
+		Node:          "n1",
+		CommitIndex:   10_000,
+		Configuration: wire.ShardMembers{Voters: []string{"n1", "n2"}},
+	}
 	for name, test := range map[string]struct {
 		leader string
 		last   uint64
@@ -122,7 +129,10 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 		{Name: "empty", Draining: true}:              false,
 		{Name: "empty", UnreachableFor: time.Hour}:   false,
 	} {
-		o := observation{leaders: leaders, cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}}}
+		o := observation{
+			leaders: leaders,
+			cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}},
+		}
 		if got := o.isReplacingNode(); got != want {
 			t.Errorf("with %+v, replicas of a shard that splits may move: %t", node, got)
 		}
@@ -131,21 +141,39 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 
 func TestProgressOfCopies(t *testing.T) {
 	learner := func(id string, applied uint64) *wire.NodeReport {
-		return &wire.NodeReport{Joined: true, Has: map[wire.Shard]string{1: id}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: id, AppliedIndex: applied}}}
+		return &wire.NodeReport{
+			Joined:   true,
+			Has:      map[wire.Shard]string{1: id},
+			Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: id, AppliedIndex: applied}},
+		}
 	}
-	toLearner, toVoter := wire.SnapshotTransfer{To: "n4~a", SentBytes: 30, Bytes: 80}, wire.SnapshotTransfer{To: "n2", SentBytes: 1, Bytes: 80}
+	toLearner := wire.SnapshotTransfer{To: "n4~a", SentBytes: 30, Bytes: 80}
+	toVoter := wire.SnapshotTransfer{To: "n2", SentBytes: 1, Bytes: 80}
 	for name, test := range map[string]struct {
 		transfers []wire.SnapshotTransfer
 		report    *wire.NodeReport
 		want      string
 	}{
-		"snapshot":       {[]wire.SnapshotTransfer{toLearner, toVoter}, learner("n4~a", 0), `[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80,"entries_behind":900}]`},
+		"snapshot": {
+			[]wire.SnapshotTransfer{toLearner, toVoter},
+			learner("n4~a", 0),
+			`[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80,"entries_behind":900}]`,
+		},
 		"log":            {nil, learner("n4~a", 700), `[{"shard":1,"node":"n4","entries_behind":200}]`},
 		"answered later": {nil, learner("n4~a", 905), `[{"shard":1,"node":"n4","entries_behind":0}]`},
-		"unreachable":    {[]wire.SnapshotTransfer{toLearner}, nil, `[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80}]`},
-		"lost":           {nil, learner("n4~b", 0), `null`},
+		"unreachable": {
+			[]wire.SnapshotTransfer{toLearner},
+			nil,
+			`[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80}]`,
+		},
+		"lost": {nil, learner("n4~b", 0), `null`},
 	} {
-		leader := wire.NodeStatus{Shard: 1, CommitIndex: 900, SnapshotTransfers: test.transfers, Configuration: wire.ShardMembers{Learners: []string{"n4~a"}}}
+		leader := wire.NodeStatus{
+			Shard:             1,
+			CommitIndex:       900,
+			SnapshotTransfers: test.transfers,
+			Configuration:     wire.ShardMembers{Learners: []string{"n4~a"}},
+		}
 		o := observation{
 			leaders: map[wire.Shard]wire.NodeStatus{1: leader}, reports: map[string]*wire.NodeReport{"n4": test.report},
 			cluster: placement.Cluster{Shards: []placement.Shard{{Number: 1}}},

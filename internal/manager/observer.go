@@ -39,7 +39,11 @@ func (ob *observer) observe(ctx context.Context) observation {
 		calls.Go(func() { reports[i], errs[i] = reportOf(ctx, ob.dir, n) })
 	}
 	calls.Wait()
-	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[wire.Shard]wire.NodeStatus{}, parents: map[wire.Shard]wire.Shard{}}
+	o := observation{
+		reports: map[string]*wire.NodeReport{},
+		leaders: map[wire.Shard]wire.NodeStatus{},
+		parents: map[wire.Shard]wire.Shard{},
+	}
 	o.cluster.ReplaceAfter = ob.replaceAfter
 	o.cluster.Factor, o.cluster.LeaderZone = int(routing.Table.Settings.Replicas), routing.Table.Settings.LeaderZone
 	o.table, o.shards = routing.Table, routing.Shards()
@@ -76,7 +80,9 @@ func (ob *observer) observe(ctx context.Context) observation {
 // making it the leader.
 func hasSlowLink(node string, reports []*wire.NodeReport) bool {
 	avoids := func(s wire.NodeStatus) bool { return slices.Contains(s.SlowLinks, node) }
-	return slices.ContainsFunc(reports, func(r *wire.NodeReport) bool { return r != nil && slices.ContainsFunc(r.Replicas, avoids) })
+	return slices.ContainsFunc(reports, func(r *wire.NodeReport) bool {
+		return r != nil && slices.ContainsFunc(r.Replicas, avoids)
+	})
 }
 
 // diskFailureTimeout is how long a disk may be full or stalled before its node stops getting new

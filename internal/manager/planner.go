@@ -44,15 +44,27 @@ func (p *Planner) Plan(ctx context.Context) wire.PlacementPlan {
 func (p *Planner) localPlan(ctx context.Context) wire.PlacementPlan {
 	o := p.observer.observe(ctx)
 	next := placement.Rebalance(o.cluster)
-	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: stepsOf(next), Blocked: next.Blocked, Bytes: next.Bytes(), Copies: o.copies()}
+	plan := wire.PlacementPlan{
+		Nodes:   []wire.PlacementNode{},
+		Shards:  []wire.PlacementShard{},
+		Steps:   stepsOf(next),
+		Blocked: next.Blocked,
+		Bytes:   next.Bytes(),
+		Copies:  o.copies(),
+	}
 	plan.AutomaticSplits = p.splits.describe(time.Now())
 	for _, s := range o.cluster.Shards {
-		plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: s.Number, Bytes: s.Bytes, OperationsPerSecond: p.observer.loads.of(s.Number)})
+		plan.Shards = append(plan.Shards, wire.PlacementShard{
+			Shard:               s.Number,
+			Bytes:               s.Bytes,
+			OperationsPerSecond: p.observer.loads.of(s.Number),
+		})
 	}
 	for _, shard := range p.dir.Routing().Shards() {
 		if _, led := o.leaders[shard]; !led {
 			plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: shard})
-			plan.Blocked = append(plan.Blocked, fmt.Sprintf("no replica is moved in shard %d until it has a leader", shard))
+			plan.Blocked = append(plan.Blocked,
+				fmt.Sprintf("no replica is moved in shard %d until it has a leader", shard))
 		}
 	}
 	for _, n := range o.cluster.Nodes {
@@ -62,18 +74,25 @@ func (p *Planner) localPlan(ctx context.Context) wire.PlacementPlan {
 }
 
 func (o *observation) describeNode(n placement.Node, routing *kv.Routing) wire.PlacementNode {
-	node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, UnreachableSeconds: n.UnreachableFor.Seconds()}
+	node := wire.PlacementNode{
+		Name:               n.Name,
+		Zone:               n.Zone,
+		Draining:           n.Draining,
+		UnreachableSeconds: n.UnreachableFor.Seconds(),
+	}
 	if report := o.reports[n.Name]; report != nil {
 		node.Version, node.Started, node.StaleJoin = report.Version, &report.Started, report.StaleJoin
 		node.LacksJoin, node.CapacityBytes = report.LacksJoin, n.Capacity
 	}
 	for _, shard := range routing.Shards() {
 		leader, led := o.leaders[shard]
-		members := routing.Table.Shards[shard] // also count members in the slot table, which lags a little behind the shard
+		// also count members in the slot table, which lags a little behind the shard
+		members := routing.Table.Shards[shard]
 		if !led {
 			members = routing.Members[shard]
 		}
-		if memberOn(leader, n.Name) != "" || slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == n.Name }) {
+		if memberOn(leader, n.Name) != "" ||
+			slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == n.Name }) {
 			node.Replicas++
 		}
 		if leader.Node == n.Name {
@@ -89,7 +108,13 @@ func (o *observation) describeNode(n placement.Node, routing *kv.Routing) wire.P
 func stepsOf(plan placement.Plan) []wire.PlacementStep {
 	steps := []wire.PlacementStep{}
 	for _, s := range plan.Steps {
-		steps = append(steps, wire.PlacementStep{Step: strings.TrimSpace(s.String()), Shard: s.Shard, Node: s.Node, Bytes: s.Bytes, Reason: s.Reason})
+		steps = append(steps, wire.PlacementStep{
+			Step:   strings.TrimSpace(s.String()),
+			Shard:  s.Shard,
+			Node:   s.Node,
+			Bytes:  s.Bytes,
+			Reason: s.Reason,
+		})
 	}
 	return steps
 }

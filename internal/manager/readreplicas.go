@@ -37,7 +37,9 @@ func (b *balancer) registerReadReplicas(ctx context.Context, o observation) {
 		if slices.Equal(registration.Members, o.table.ReadReplicas[registration.Shard]) {
 			continue
 		}
-		err := b.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error { return to.Admin.Register(ctx, registration) })
+		err := b.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error {
+			return to.Admin.Register(ctx, registration)
+		})
 		if err != nil {
 			b.log.Info("the read replicas of a shard are not registered yet", "shard", s.Number, "error", err)
 			return

@@ -66,7 +66,8 @@ func (r *Registrar) NodeLoop(ctx context.Context, self wire.Node) error {
 				r.logNameTaken(self)
 				warned = taken
 			}
-		case err != nil && wire.AsError(err).Code == wire.CodeConflict: // the refusal is permanent, and every retry would cost a log entry
+		case err != nil && wire.AsError(err).Code == wire.CodeConflict:
+			// the refusal is permanent, and every retry would cost a log entry
 			r.log.Error("this node does not belong to the cluster any more, and only passes requests on", "reason", err)
 			return nil
 		case err != nil:
@@ -99,9 +100,11 @@ func (r *Registrar) registerNode(ctx context.Context, self wire.Node) error {
 // does not advise discarding its data, because a shard may need their votes.
 func (r *Registrar) logNameTaken(self wire.Node) {
 	other, _ := r.dir.Routing().Node(self.Name)
-	advice := "another node of this name is running, so this one gets no data: give it another --name, and an empty data directory"
+	advice := "another node of this name is running, so this one gets no data: give it another --name, " +
+		"and an empty data directory"
 	if len(r.dir.Locals()) > 0 {
-		advice = "another node of this name has taken the place of this one: if that is a mistake, stop the other node; keep this data directory until 'kvorum cluster status' shows all replicas up"
+		advice = "another node of this name has taken the place of this one: if that is a mistake, " +
+			"stop the other node; keep this data directory until 'kvorum cluster status' shows all replicas up"
 	}
 	r.log.Error(advice, "name", self.Name, "other", other.PeerAddress)
 }
@@ -119,10 +122,13 @@ func (r *Registrar) checkCopy(ctx context.Context, self wire.Node, attempts int)
 		return nil
 	}
 	report := r.reportAtRegisteredAddress(ctx, n, attempts)
-	if report == nil || report.Started.Equal(r.started) { // this node has moved, or the old address also leads to this process
+	// this node has moved, or the old address also leads to this process
+	if report == nil || report.Started.Equal(r.started) {
 		return nil
 	}
-	return fmt.Errorf("node %s runs already at %s, with the same data: this data directory is a copy of that process's directory, or the other way round; keep the directory that was in use last, and delete the other", self.Name, n.PeerAddress)
+	return fmt.Errorf("node %s runs already at %s, with the same data: this data directory is a copy of that "+
+		"process's directory, or the other way round; keep the directory that was in use last, and delete the other",
+		self.Name, n.PeerAddress)
 }
 
 // nameIsTaken reports whether a different node, with the same name but another disk id, answers

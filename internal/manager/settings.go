@@ -27,7 +27,8 @@ func (a *SettingsAdmin) Change(ctx context.Context, change wire.SettingsChange) 
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	if zone := change.LeaderZone; zone != nil && *zone != "" && !a.hasZone(ctx, *zone) {
-		return now, wire.Errorf(wire.CodeConflict, "no node that can lead is in zone %s: 'kvorum cluster status' shows the zones", kv.Quote(*zone))
+		return now, wire.Errorf(wire.CodeConflict,
+			"no node that can lead is in zone %s: 'kvorum cluster status' shows the zones", kv.Quote(*zone))
 	}
 	err = a.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) (err error) {
 		now, err = to.Admin.ChangeSettings(ctx, change)

@@ -26,7 +26,8 @@ type ShardAdmin struct {
 // Check fails with CodeNoSuchShard unless the shard exists. The other methods assume that it does.
 func (a *ShardAdmin) Check(shard wire.Shard) error {
 	if routing := a.dir.Routing(); !routing.Has(shard) {
-		return wire.Errorf(wire.CodeNoSuchShard, "there is no shard %d: the shards are %s", shard, joinNumbers(routing.Shards()))
+		return wire.Errorf(wire.CodeNoSuchShard, "there is no shard %d: the shards are %s",
+			shard, joinNumbers(routing.Shards()))
 	}
 	return nil
 }
@@ -43,7 +44,9 @@ func joinNumbers(shards []wire.Shard) string {
 
 // TransferLeader hands a shard's leadership to a node. If node is "", the current leader chooses
 // its successor.
-func (a *ShardAdmin) TransferLeader(ctx context.Context, shard wire.Shard, node string) (reply wire.TransferReply, err error) {
+func (a *ShardAdmin) TransferLeader(
+	ctx context.Context, shard wire.Shard, node string,
+) (reply wire.TransferReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	err = a.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
@@ -53,7 +56,9 @@ func (a *ShardAdmin) TransferLeader(ctx context.Context, shard wire.Shard, node 
 	if err == nil {
 		a.leaders.Learn(shard, reply.Leader)
 	} else if failed := wire.AsError(err); failed.Code == wire.CodeUnknownOutcome {
-		err = wire.Errorf(wire.CodeUnknownOutcome, "leadership of shard %d may or may not be handed over (%s): GET /v1/cluster shows who leads", shard, failed.Detail)
+		err = wire.Errorf(wire.CodeUnknownOutcome,
+			"leadership of shard %d may or may not be handed over (%s): GET /v1/cluster shows who leads",
+			shard, failed.Detail)
 	}
 	return reply, err
 }
@@ -62,7 +67,8 @@ func (a *ShardAdmin) TransferLeader(ctx context.Context, shard wire.Shard, node 
 func (a *ShardAdmin) Snapshot(ctx context.Context, shard wire.Shard) (wire.SnapshotReply, error) {
 	targets := a.dir.Targets(shard)
 	if len(targets) == 0 {
-		return wire.SnapshotReply{}, wire.Errorf(wire.CodeNotReady, "the replicas of shard %d are not known yet: try again", shard)
+		return wire.SnapshotReply{}, wire.Errorf(wire.CodeNotReady,
+			"the replicas of shard %d are not known yet: try again", shard)
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -97,7 +103,8 @@ func (a *ShardAdmin) Snapshot(ctx context.Context, shard wire.Shard) (wire.Snaps
 func noSnapshot(shard wire.Shard, errs []error) error {
 	for _, err := range errs {
 		if wire.AsError(kv.FinalError(err)).Outcome() == wire.Unknown {
-			return wire.Errorf(wire.CodeUnknownOutcome, "no replica of shard %d is known to have taken a snapshot, but some may yet (%v): GET /v1/cluster shows their snapshot_index", shard, err)
+			return wire.Errorf(wire.CodeUnknownOutcome, "no replica of shard %d is known to have taken a snapshot, "+
+				"but some may yet (%v): GET /v1/cluster shows their snapshot_index", shard, err)
 		}
 	}
 	return wire.Errorf(wire.CodeUnreachable, "no replica of shard %d took a snapshot: %v", shard, errs[0])
@@ -105,7 +112,9 @@ func noSnapshot(shard wire.Shard, errs []error) error {
 
 // StartSplit records a split in the slot table. leaving holds the buckets for the new shard, as
 // returned by PlanSplit. StartSplit does not wait for the split to be carried out.
-func (a *ShardAdmin) StartSplit(ctx context.Context, shard wire.Shard, leaving store.BucketSet) (wire.SplitReply, error) {
+func (a *ShardAdmin) StartSplit(
+	ctx context.Context, shard wire.Shard, leaving store.BucketSet,
+) (wire.SplitReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: shard, Buckets: leaving})
@@ -131,9 +140,11 @@ func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.Sp
 	all := kv.BucketsIn(&table)
 	switch {
 	case isSplitting(table, shard):
-		return "", wire.Errorf(wire.CodeConflict, "another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
+		return "", wire.Errorf(wire.CodeConflict,
+			"another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
 	case all[shard].Len() < 2:
-		return "", wire.Errorf(wire.CodeConflict, "shard %d has only one bucket of one slot, which cannot be split", shard)
+		return "", wire.Errorf(wire.CodeConflict, "shard %d has only one bucket of one slot, which cannot be split",
+			shard)
 	case len(all) >= store.MaxShards:
 		return "", wire.Errorf(wire.CodeConflict, "the cluster has %d shards, which is the limit", len(all))
 	case by == "":

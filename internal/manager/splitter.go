@@ -78,7 +78,8 @@ func (sp *splitter) advanceSplits(ctx context.Context, table store.Table) {
 			continue
 		}
 		if err := sp.advanceSplit(ctx, table, split); err != nil {
-			sp.log.Debug("the split cannot continue yet", "shard", split.Parent, "new_shard", split.NewShard, "error", err)
+			sp.log.Debug("the split cannot continue yet",
+				"shard", split.Parent, "new_shard", split.NewShard, "error", err)
 		} else if split.State == store.SplitPlanned {
 			mayBegin = false
 		}
@@ -149,7 +150,9 @@ func mayReleaseSnapshot(replicas []*wire.NodeStatus) bool {
 		return false
 	}
 	hasOwnSnapshot := func(id string) bool {
-		return slices.ContainsFunc(replicas, func(s *wire.NodeStatus) bool { return s.ReplicaID == id && !s.NeedsSplitSnapshot })
+		return slices.ContainsFunc(replicas, func(s *wire.NodeStatus) bool {
+			return s.ReplicaID == id && !s.NeedsSplitSnapshot
+		})
 	}
 	for _, id := range leader.Configuration.Voters {
 		if !hasOwnSnapshot(id) {
@@ -196,12 +199,17 @@ func (sp *splitter) prepareReadReplicas(ctx context.Context, split store.Split) 
 	for _, m := range sp.dir.Routing().Table.ReadReplicas[split.Parent] {
 		calls.Go(func() { _ = sp.dir.TargetFor(split.Parent, m).Admin.PrepareSplit(ctx, split.Buckets) })
 	}
-	return func() { cancel(); calls.Wait() }
+	return func() {
+		cancel()
+		calls.Wait()
+	}
 }
 
 // prepareReplicas asks each member's node to create the files of its replica of the new shard, and
 // returns the members that did. It fails unless they are a majority.
-func (sp *splitter) prepareReplicas(ctx context.Context, members []store.Member, split store.Split) (ready []store.Member, err error) {
+func (sp *splitter) prepareReplicas(
+	ctx context.Context, members []store.Member, split store.Split,
+) (ready []store.Member, err error) {
 	// Use only a part of the timeout, so that an unreachable node leaves time for the split itself.
 	ctx, cancel := context.WithTimeout(ctx, min(prepareTimeout, sp.timeout/3))
 	defer cancel()
@@ -228,7 +236,9 @@ func (sp *splitter) prepareReplicas(ctx context.Context, members []store.Member,
 func (sp *splitter) hasSplit(ctx context.Context, table store.Table, split store.Split) bool {
 	ctx, cancel := context.WithTimeout(ctx, sp.timeout/3)
 	defer cancel()
-	return slices.ContainsFunc(sp.replicasOf(ctx, table, split.Parent), func(s *wire.NodeStatus) bool { return s.Epoch >= uint64(split.Epoch) })
+	return slices.ContainsFunc(sp.replicasOf(ctx, table, split.Parent), func(s *wire.NodeStatus) bool {
+		return s.Epoch >= uint64(split.Epoch)
+	})
 }
 
 // advanceSplit takes the next step of a split, if it can be taken already.
@@ -238,7 +248,8 @@ func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split s
 	parent, next := split.Parent, split
 	switch split.State {
 	case store.SplitPlanned:
-		if err := sp.prepareSplit(ctx, table.Shards[split.Parent], split); err != nil && !sp.hasSplit(ctx, table, split) {
+		err := sp.prepareSplit(ctx, table.Shards[split.Parent], split)
+		if err != nil && !sp.hasSplit(ctx, table, split) {
 			return err
 		}
 		if _, err := changeSplit(ctx, sp.shards, parent, store.CommandSplit, split); err != nil {
@@ -257,12 +268,15 @@ func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split s
 	if _, err := changeSplit(ctx, sp.shards, 0, store.CommandAdvanceSplit, next); err != nil {
 		return err
 	}
-	sp.log.Info("a split has reached its next state", "shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Buckets)), "state", next.State)
+	sp.log.Info("a split has reached its next state",
+		"shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Buckets)), "state", next.State)
 	return nil
 }
 
 // changeSplit sends one of the commands that make up a split to the leader of a shard.
-func changeSplit(ctx context.Context, shards Shards, shard wire.Shard, kind store.CommandKind, split store.Split) (changed store.Split, err error) {
+func changeSplit(
+	ctx context.Context, shards Shards, shard wire.Shard, kind store.CommandKind, split store.Split,
+) (changed store.Split, err error) {
 	err = shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		changed, err = to.Admin.ChangeSplit(ctx, kind, split)
 		return err

@@ -17,11 +17,18 @@ import (
 func TestSplitSnapshotIsKeptUntilAllHaveSnapshots(t *testing.T) {
 	committed := wire.ShardMembers{Index: 9, Voters: []string{"a", "b", "c"}}
 	leader := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3, Configuration: committed}
-	old := &wire.NodeStatus{ReplicaID: "d", Role: "leader", Term: 2, Configuration: wire.ShardMembers{Index: 8, Voters: []string{"a", "b"}}}
+	old := &wire.NodeStatus{
+		ReplicaID:     "d",
+		Role:          "leader",
+		Term:          2,
+		Configuration: wire.ShardMembers{Index: 8, Voters: []string{"a", "b"}},
+	}
 	withLearner := *leader
 	withLearner.Configuration.Learners = []string{"d"}
 	new := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3}
-	b, c, needs := &wire.NodeStatus{ReplicaID: "b"}, &wire.NodeStatus{ReplicaID: "c"}, &wire.NodeStatus{ReplicaID: "c", NeedsSplitSnapshot: true}
+	b := &wire.NodeStatus{ReplicaID: "b"}
+	c := &wire.NodeStatus{ReplicaID: "c"}
+	needs := &wire.NodeStatus{ReplicaID: "c", NeedsSplitSnapshot: true}
 	for name, test := range map[string]struct {
 		replicas []*wire.NodeStatus
 		want     bool
@@ -58,7 +65,10 @@ func TestSplitWaitsForEarlierSplitOfShard0(t *testing.T) {
 }
 
 func TestSplitGoesOnWithoutAllPreparations(t *testing.T) {
-	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	hang := func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	refuse := func(context.Context) error { return wire.Errorf(wire.CodeConflict, "no") }
 	for name, test := range map[string]struct {
 		second func(context.Context) error // the first node accepts, the third hangs

@@ -26,12 +26,17 @@ func (s *Status) Cluster(ctx context.Context) (wire.ClusterStatus, error) {
 	routing := s.dir.Routing()
 	if s.local != nil && routing.Table.Version == 0 {
 		if reason := s.local.host.Waiting(); reason != "" {
-			return wire.ClusterStatus{}, wire.Errorf(wire.CodeNotReady, "node %s belongs to no cluster yet: %s", s.local.node, reason)
+			return wire.ClusterStatus{}, wire.Errorf(wire.CodeNotReady, "node %s belongs to no cluster yet: %s",
+				s.local.node, reason)
 		}
 	}
 	shards := routing.Shards()
 	nodes := routing.Table.Nodes
-	status := wire.ClusterStatus{Table: s.PublicTable(), Nodes: make([]wire.NodeState, len(nodes)), Shards: make([]wire.ShardStatus, len(shards))}
+	status := wire.ClusterStatus{
+		Table:  s.PublicTable(),
+		Nodes:  make([]wire.NodeState, len(nodes)),
+		Shards: make([]wire.ShardStatus, len(shards)),
+	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
@@ -68,7 +73,8 @@ func (s *Status) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 func (s *Status) Shard(ctx context.Context, shard wire.Shard) wire.ShardStatus {
 	status := s.statusOfKnownReplicas(ctx, shard)
 	for _, replica := range status.Replicas {
-		if leader := replica.Status; leader != nil && leader.Node == status.Leader && !hasMembers(status, leader.Members) {
+		leader := replica.Status
+		if leader != nil && leader.Node == status.Leader && !hasMembers(status, leader.Members) {
 			s.dir.LearnMembers(*leader)
 			return s.statusOfKnownReplicas(ctx, shard)
 		}
@@ -90,7 +96,12 @@ func (s *Status) statusOfKnownReplicas(ctx context.Context, shard wire.Shard) wi
 	voters, readers := routing.Members[shard], routing.Table.ReadReplicas[shard]
 	members := slices.Concat(voters, readers)
 	all := make([]wire.ReplicaStatus, len(members))
-	status := wire.ShardStatus{Shard: shard, Slots: kv.SlotsIn(kv.BucketsIn(&routing.Table)[shard]), Replicas: all[:len(voters):len(voters)], ReadReplicas: all[len(voters):]}
+	status := wire.ShardStatus{
+		Shard:        shard,
+		Slots:        kv.SlotsIn(kv.BucketsIn(&routing.Table)[shard]),
+		Replicas:     all[:len(voters):len(voters)],
+		ReadReplicas: all[len(voters):],
+	}
 	var calls sync.WaitGroup
 	for i, member := range members {
 		calls.Go(func() {

@@ -40,7 +40,11 @@ func CountUsage(ctx context.Context, service kv.Service, prefix []byte, timeout 
 	u := Usage{keyGroup: keyGroup{Prefix: prefix}, Largest: []keyGroup{}}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	rows, err := service.Scan(ctx, kv.ScanQuery{Selection: store.Selection{Prefix: u.Prefix}, Limit: math.MaxInt, Consistency: wire.Linearizable})
+	rows, err := service.Scan(ctx, kv.ScanQuery{
+		Selection:   store.Selection{Prefix: u.Prefix},
+		Limit:       math.MaxInt,
+		Consistency: wire.Linearizable,
+	})
 	if err != nil {
 		return u, err
 	}

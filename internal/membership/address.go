@@ -7,7 +7,7 @@ import "net"
 // unchanged.
 func WithHost(address, host string) string {
 	own, port, err := net.SplitHostPort(address)
-	if ip := net.ParseIP(own); err == nil && host != "" && (own == "" || ip != nil && ip.IsUnspecified()) {
+	if ip := net.ParseIP(own); err == nil && host != "" && (own == "" || (ip != nil && ip.IsUnspecified())) {
 		return net.JoinHostPort(host, port)
 	}
 	return address

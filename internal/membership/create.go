@@ -37,7 +37,8 @@ func (m *Member) Init(ctx context.Context) (wire.InitReply, error) {
 		defer cancel()
 		var err error
 		if result, err = m.cfg.Network.Init(ctx, nodes[0].PeerAddress); err != nil {
-			return wire.InitReply{}, wire.Errorf(wire.CodeUnknownOutcome, "node %s was asked to create the cluster: %v; it is safe to ask again", nodes[0].Name, err)
+			return wire.InitReply{}, wire.Errorf(wire.CodeUnknownOutcome,
+				"node %s was asked to create the cluster: %v; it is safe to ask again", nodes[0].Name, err)
 		}
 	}
 	if result.ID == "" {
@@ -60,7 +61,9 @@ func (m *Member) initAsProposer(ctx context.Context) (InitResult, error) {
 		return result, nil
 	}
 	if nodes[0].Disk != m.Disk() {
-		return InitResult{Refusal: nodes[0].PeerAddress + " does not lead to the same node everywhere: correct --join"}, nil
+		return InitResult{
+			Refusal: nodes[0].PeerAddress + " does not lead to the same node everywhere: correct --join",
+		}, nil
 	}
 	err := m.create(ctx, nodes)
 	if errors.Is(err, errNotAccepted) {
@@ -106,8 +109,10 @@ func (m *Member) create(ctx context.Context, nodes []Node) error {
 	if err := m.Accept(Proposal{Plan: plan, Created: true}); err != nil {
 		return err
 	}
-	m.cfg.Logger.Info("created a cluster", "cluster", m.cfg.Cluster, "id", plan.ID, "nodes", len(nodes), "shards", plan.ShardCount)
-	_ = m.proposeToAll(ctx, Proposal{Plan: plan, Created: true}) // a node that misses this message finds out when it next probes
+	m.cfg.Logger.Info("created a cluster",
+		"cluster", m.cfg.Cluster, "id", plan.ID, "nodes", len(nodes), "shards", plan.ShardCount)
+	// a node that misses this message finds out when it next probes
+	_ = m.proposeToAll(ctx, Proposal{Plan: plan, Created: true})
 	return nil
 }
 

@@ -29,10 +29,13 @@ type peerNetwork struct{ client *http.Client }
 
 // NewNetwork returns a Network that speaks the peer protocol as self.
 func NewNetwork(self peer.Identity, security *peer.Security, dial peer.DialFunc) Network {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-		conn, _, err := security.Dial(ctx, self, peer.API, peer.Target{Address: address, Dial: dial})
-		return conn, err
-	}}
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			conn, _, err := security.Dial(ctx, self, peer.API, peer.Target{Address: address, Dial: dial})
+			return conn, err
+		},
+	}
 	return peerNetwork{&http.Client{Transport: transport}}
 }
 

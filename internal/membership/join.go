@@ -21,7 +21,8 @@ func (m *Member) missedBy(clusterID string) string {
 	if by == "" || its == clusterID {
 		return ""
 	}
-	return fmt.Sprintf("this node has no data, but node %s looks for the data that it had: it joins that cluster again when a majority of its nodes is up; for a new cluster give another --cluster", by)
+	return fmt.Sprintf("this node has no data, but node %s looks for the data that it had: "+
+		"it joins that cluster again when a majority of its nodes is up; for a new cluster give another --cluster", by)
 }
 
 const (
@@ -39,7 +40,8 @@ const (
 // Join waits until the node belongs to a cluster, or until ctx ends. It returns the plan with which
 // the cluster was created.
 func (m *Member) Join(ctx context.Context) (Plan, error) {
-	pause, notice := firstPause, time.Now().Add(time.Second) // nodes that start together find each other before the first log message
+	// nodes that start together find each other before the first log message
+	pause, notice := firstPause, time.Now().Add(time.Second)
 	for {
 		if r := m.record(); r.Created {
 			return *r.Plan, nil
@@ -83,7 +85,15 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 	if len(m.cfg.Join) == 0 {
 		self := m.Info()
 		hostname, _ := os.Hostname() // if the host name is unknown, WithHost leaves the addresses unchanged
-		return "", m.create(ctx, []Node{{Name: self.Name, Disk: self.Disk, Zone: self.Zone, PeerAddress: WithHost(m.cfg.PeerAddress, hostname), APIAddress: WithHost(self.APIAddress, hostname)}})
+		return "", m.create(ctx, []Node{
+			{
+				Name:        self.Name,
+				Disk:        self.Disk,
+				Zone:        self.Zone,
+				PeerAddress: WithHost(m.cfg.PeerAddress, hostname),
+				APIAddress:  WithHost(self.APIAddress, hostname),
+			},
+		})
 	}
 	before := m.record()
 	next := decide(before, m.probeAll(ctx))
@@ -104,7 +114,9 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 		})
 		return "", err
 	case next.forget:
-		m.cfg.Logger.Warn("the node that proposed the cluster has lost its disk before the cluster was created: its plan is forgotten")
+		m.cfg.Logger.Warn(
+			"the node that proposed the cluster has lost its disk before the cluster was created: " +
+				"its plan is forgotten")
 		_, err := m.change(func(r *record) bool {
 			if !unchanged(r) {
 				return false
@@ -125,7 +137,8 @@ func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	plan, _ := m.Plan()
 	// Try the address in the plan first. It is usually the right one, and then there is no need to
 	// wait for other nodes that are down.
-	if first, _ := plan.node(m.cfg.Name); slices.Contains(m.cfg.Join, first.PeerAddress) && m.probe(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
+	first, _ := plan.node(m.cfg.Name)
+	if slices.Contains(m.cfg.Join, first.PeerAddress) && m.probe(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
 		return first.PeerAddress
 	}
 	for _, a := range m.probeAll(ctx) {
@@ -134,7 +147,8 @@ func (m *Member) OwnAddress(ctx context.Context) (own string) {
 		case a.info.Disk == m.Disk():
 			own = cmp.Or(own, a.address)
 		case a.info.Created && a.info.Plan.ID != plan.ID:
-			m.cfg.Logger.Error("--join is ignored: this node belongs to another cluster than the one there; to join that one, start with an empty --data", "there", a.address, "node", a.info.Name)
+			m.cfg.Logger.Error("--join is ignored: this node belongs to another cluster than the one there; "+
+				"to join that one, start with an empty --data", "there", a.address, "node", a.info.Name)
 		}
 	}
 	return own

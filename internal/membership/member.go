@@ -127,7 +127,18 @@ func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 // Info returns this node's description of itself.
 func (m *Member) Info() Info {
 	r := m.record()
-	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, NonVoting: r.NonVoting, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Settings: m.cfg.Settings, Plan: r.Plan, Created: r.Created}
+	return Info{
+		Name:       r.Name,
+		Disk:       r.Disk,
+		Zone:       m.cfg.Zone,
+		NonVoting:  r.NonVoting,
+		Capacity:   m.cfg.Capacity,
+		APIAddress: m.cfg.APIAddress,
+		Join:       m.cfg.Join,
+		Settings:   m.cfg.Settings,
+		Plan:       r.Plan,
+		Created:    r.Created,
+	}
 }
 
 // FirstReplicas returns the replicas that the cluster's initial plan assigns to this node, ordered
@@ -276,7 +287,8 @@ func (m *Member) Accept(proposal Proposal) error {
 // knows reports whether the proposal is for an existing cluster whose slot table lists a node with
 // this name.
 func (p *Proposal) knows(name string) bool {
-	return p.Created && p.Table != nil && slices.ContainsFunc(p.Table.Nodes, func(n wire.Node) bool { return n.Name == name })
+	return p.Created && p.Table != nil &&
+		slices.ContainsFunc(p.Table.Nodes, func(n wire.Node) bool { return n.Name == name })
 }
 
 // Invite tells a node that has lost its data which cluster it belongs to, and where the others are.

@@ -69,8 +69,14 @@ func newTestNodes(t rapid.TB, directory string, count int) *testNodes {
 
 func (n *testNodes) start(i int) *Member {
 	m, err := Open(Config{
-		Directory: filepath.Join(n.directory, n.join[i]), Cluster: "test", Name: fmt.Sprintf("n%d", i+1), APIAddress: "api", Join: n.join,
-		Settings: Settings{ShardCount: 2, SlotFunction: "last-byte"}, Logger: slog.New(slog.DiscardHandler), Network: n.network,
+		Directory:  filepath.Join(n.directory, n.join[i]),
+		Cluster:    "test",
+		Name:       fmt.Sprintf("n%d", i+1),
+		APIAddress: "api",
+		Join:       n.join,
+		Settings:   Settings{ShardCount: 2, SlotFunction: "last-byte"},
+		Logger:     slog.New(slog.DiscardHandler),
+		Network:    n.network,
 	})
 	if err != nil {
 		n.t.Fatal(err)
@@ -114,15 +120,20 @@ func TestThereIsNeverASecondCluster(t *testing.T) {
 		for range rapid.IntRange(5, 60).Draw(t, "steps") {
 			i := rapid.IntRange(0, 2).Draw(t, "node")
 			m := n.network.members[n.join[i]]
-			switch action := rapid.SampledFrom([]string{"advance", "advance", "init", "init", "stop", "start", "wipe", "late message"}).Draw(t, "action"); {
+			switch action := rapid.SampledFrom([]string{
+				"advance", "advance", "init", "init", "stop", "start", "wipe", "late message",
+			}).Draw(t, "action"); {
 			case action == "start" && m == nil:
 				n.start(i)
 			case m == nil:
 			case action == "advance":
 				_, _ = m.advance(t.Context()) // an error is a missing node
 			case action == "init":
-				lost, created := rapid.SliceOfN(rapid.SampledFrom(n.join), 0, 3).Draw(t, "lost to"), rapid.Bool().Draw(t, "in the last step")
-				n.network.loses = func(to string, p Proposal) bool { return p.Created == created && slices.Contains(lost, to) }
+				lost := rapid.SliceOfN(rapid.SampledFrom(n.join), 0, 3).Draw(t, "lost to")
+				created := rapid.Bool().Draw(t, "in the last step")
+				n.network.loses = func(to string, p Proposal) bool {
+					return p.Created == created && slices.Contains(lost, to)
+				}
 				_, _ = m.Init(t.Context())
 				n.network.loses = nil
 			case action == "stop":
@@ -164,20 +175,38 @@ func TestWaitingNodesSayWhatIsWrong(t *testing.T) {
 		return answer{address: address, info: Info{Name: name, Disk: disk, Join: join}}
 	}
 	member := func(address, id string) answer {
-		return answer{address: address, info: Info{Name: address, Disk: address, Created: true, Plan: &Plan{ID: id, Nodes: []Node{{Name: address, Disk: address}}}}}
+		return answer{
+			address: address,
+			info: Info{
+				Name:    address,
+				Disk:    address,
+				Created: true,
+				Plan:    &Plan{ID: id, Nodes: []Node{{Name: address, Disk: address}}},
+			},
+		}
 	}
 	self := record{Name: "n2", Disk: "d2"}
 	for name, c := range map[string]struct {
 		answers []answer
 		want    string
 	}{
-		"one is down":      {[]answer{blank("a:1", "n1", "d1", "a:1", "b:1"), {address: "b:1", err: errors.New("connection refused")}}, "b:1: connection refused"},
-		"other list":       {[]answer{blank("a:1", "n1", "d1", "a:1", "b:1"), blank("b:1", "n2", "d2", "b:1")}, "--join=b:1"},
-		"one name for two": {[]answer{blank("a:1", "n2", "d1", "a:1", "b:1"), blank("b:1", "n2", "d2", "a:1", "b:1")}, "--name"},
-		"one node for two": {[]answer{blank("a:1", "n2", "d2", "a:1", "b:1"), blank("b:1", "n2", "d2", "a:1", "b:1")}, "same node"},
-		"not on the list":  {[]answer{blank("a:1", "n1", "d1", "a:1")}, "none of the addresses"},
-		"two clusters":     {[]answer{member("a:1", "x"), member("b:1", "y")}, "different clusters"},
-		"waits for init":   {[]answer{blank("a:1", "n1", "d1", "a:1", "b:1"), blank("b:1", "n2", "d2", "a:1", "b:1")}, "kvorum cluster init"},
+		"one is down": {
+			[]answer{blank("a:1", "n1", "d1", "a:1", "b:1"), {address: "b:1", err: errors.New("connection refused")}},
+			"b:1: connection refused",
+		},
+		"other list": {[]answer{blank("a:1", "n1", "d1", "a:1", "b:1"), blank("b:1", "n2", "d2", "b:1")}, "--join=b:1"},
+		"one name for two": {
+			[]answer{blank("a:1", "n2", "d1", "a:1", "b:1"), blank("b:1", "n2", "d2", "a:1", "b:1")}, "--name",
+		},
+		"one node for two": {
+			[]answer{blank("a:1", "n2", "d2", "a:1", "b:1"), blank("b:1", "n2", "d2", "a:1", "b:1")}, "same node",
+		},
+		"not on the list": {[]answer{blank("a:1", "n1", "d1", "a:1")}, "none of the addresses"},
+		"two clusters":    {[]answer{member("a:1", "x"), member("b:1", "y")}, "different clusters"},
+		"waits for init": {
+			[]answer{blank("a:1", "n1", "d1", "a:1", "b:1"), blank("b:1", "n2", "d2", "a:1", "b:1")},
+			"kvorum cluster init",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if next := decide(self, c.answers); !strings.Contains(next.wait, c.want) || next.adopt != nil {
@@ -220,23 +249,34 @@ func TestNodeThatLostItsDataCreatesNoCluster(t *testing.T) {
 	}
 	n.wipe(0)
 	lost, err := Open(Config{
-		Directory: filepath.Join(n.directory, "n1:7080"), Cluster: "test", Name: "n1", Join: n.join[:1], Settings: Settings{ShardCount: 2, SlotFunction: "last-byte"},
-		Logger: slog.New(slog.DiscardHandler), Network: n.network, MissedBy: func() (string, string) { return "n2", "another cluster" },
+		Directory: filepath.Join(n.directory, "n1:7080"),
+		Cluster:   "test",
+		Name:      "n1",
+		Join:      n.join[:1],
+		Settings:  Settings{ShardCount: 2, SlotFunction: "last-byte"},
+		Logger:    slog.New(slog.DiscardHandler),
+		Network:   n.network,
+		MissedBy:  func() (string, string) { return "n2", "another cluster" },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.network.members["n1:7080"] = lost
-	if _, err := lost.Init(t.Context()); err == nil || !strings.Contains(err.Error(), "node n2 looks for the data") || lost.record().Created {
+	if _, err := lost.Init(t.Context()); err == nil || !strings.Contains(err.Error(), "node n2 looks for the data") ||
+		lost.record().Created {
 		t.Fatalf("init: %v, created %v", err, lost.record().Created)
 	}
-	for name, table := range map[string]wire.Table{"without its name": {Nodes: []wire.Node{{Name: "n2"}}}, "with its name": {Nodes: []wire.Node{{Name: "n1"}, {Name: "n2"}}}} {
+	for name, table := range map[string]wire.Table{
+		"without its name": {Nodes: []wire.Node{{Name: "n2"}}},
+		"with its name":    {Nodes: []wire.Node{{Name: "n1"}, {Name: "n2"}}},
+	} {
 		err := other.Invite(t.Context(), "n1:7080", table)
 		if known := len(table.Nodes) == 2; (err == nil) != known {
 			t.Errorf("invited by a slot table %s: %v", name, err)
 		}
 	}
-	if got, joined := lost.Plan(); !joined || got.ID != plan.ID || len(lost.Table().Nodes) != 2 || len(lost.FirstReplicas()) != 0 {
+	got, joined := lost.Plan()
+	if !joined || got.ID != plan.ID || len(lost.Table().Nodes) != 2 || len(lost.FirstReplicas()) != 0 {
 		t.Errorf("it belongs to %q (%v), want %q, with the slot table and no replicas", got.ID, joined, plan.ID)
 	}
 }
@@ -245,7 +285,8 @@ func TestNodeThatLostItsDataCreatesNoCluster(t *testing.T) {
 func TestInitNeedsAnAnswerOfEachNode(t *testing.T) {
 	n := newTestNodes(t, memdir.New(t), 3)
 	for _, m := range []*Member{n.start(0), n.start(1)} {
-		if _, err := m.Init(t.Context()); err == nil || !strings.Contains(err.Error(), "n3:7080") || len(n.created()) > 0 {
+		_, err := m.Init(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "n3:7080") || len(n.created()) > 0 {
 			t.Fatalf("init without n3: %v, clusters %v", err, n.created())
 		}
 	}
@@ -258,7 +299,8 @@ func TestOnlyOneOfManyInitsCreates(t *testing.T) {
 	n := newTestNodes(t, memdir.New(t), 3)
 	first := n.start(0)
 	n.start(1)
-	if _, err := first.Init(t.Context()); err == nil || wire.AsError(err).Outcome() != wire.NotApplied || !strings.Contains(err.Error(), "n3:7080") {
+	_, err := first.Init(t.Context())
+	if err == nil || wire.AsError(err).Outcome() != wire.NotApplied || !strings.Contains(err.Error(), "n3:7080") {
 		t.Fatalf("init without n3: %v", err)
 	}
 	n.start(2)
@@ -280,7 +322,8 @@ func TestOnlyOneOfManyInitsCreates(t *testing.T) {
 	}
 	calls.Wait()
 	n.wipe(0)
-	if reply, err := n.start(0).Init(t.Context()); err != nil || reply.Created || n.created()[reply.ID] != 2 || created.Load() != 1 {
+	if reply, err := n.start(0).Init(t.Context()); err != nil || reply.Created || n.created()[reply.ID] != 2 ||
+		created.Load() != 1 {
 		t.Errorf("%d calls created a cluster; then init at a wiped node: %+v, %v", created.Load(), reply, err)
 	}
 }
@@ -289,7 +332,8 @@ func TestOnlyOneOfManyInitsCreates(t *testing.T) {
 func TestProposerGivesUpItsPlan(t *testing.T) {
 	self := record{Disk: "new", Plan: &Plan{ID: "second", Nodes: []Node{{Disk: "new"}}}}
 	first := &Plan{ID: "first", Nodes: []Node{{Disk: "lost"}, {Disk: "d2"}}}
-	if next := decide(self, []answer{{info: Info{Disk: "new"}}, {info: Info{Disk: "d2", Created: true, Plan: first}}}); next.adopt != first {
+	next := decide(self, []answer{{info: Info{Disk: "new"}}, {info: Info{Disk: "d2", Created: true, Plan: first}}})
+	if next.adopt != first {
 		t.Errorf("the next step is %+v", next)
 	}
 }
@@ -297,9 +341,16 @@ func TestProposerGivesUpItsPlan(t *testing.T) {
 func TestFoundersMustAgreeOnTheirSettings(t *testing.T) {
 	first := answer{address: "a:1", info: Info{Name: "n1", Disk: "d1"}}
 	for other, agrees := range map[Settings]bool{
-		{Replicas: 3}: true, {IdempotencyBytes: 1}: true, {Replicas: 5}: false, {ShardCount: 2}: false, {SlotFunction: "hash"}: false,
+		{Replicas: 3}:          true,
+		{IdempotencyBytes: 1}:  true,
+		{Replicas: 5}:          false,
+		{ShardCount: 2}:        false,
+		{SlotFunction: "hash"}: false,
 	} {
-		next := decide(record{Disk: "d1"}, []answer{first, {address: "b:1", info: Info{Name: "n2", Disk: "d2", Settings: other}}})
+		next := decide(record{Disk: "d1"}, []answer{
+			first,
+			{address: "b:1", info: Info{Name: "n2", Disk: "d2", Settings: other}},
+		})
 		if (next.founders != nil) != agrees {
 			t.Errorf("with %+v the next step is %+v", other, next)
 		}

@@ -23,9 +23,10 @@ type Node struct {
 // Settings are chosen when a cluster is created. Only Replicas can change later, and its current
 // value is in the slot table, not here.
 type Settings struct {
-	ShardCount       uint32 `json:"shard_count"` // at creation
-	SlotFunction     string `json:"slot_function"`
-	IdempotencyBytes uint64 `json:"idempotency_bytes"`  // memory per shard for the results stored under idempotency keys
+	ShardCount   uint32 `json:"shard_count"` // at creation
+	SlotFunction string `json:"slot_function"`
+	// memory per shard for the results stored under idempotency keys
+	IdempotencyBytes uint64 `json:"idempotency_bytes"`
 	Replicas         uint32 `json:"replicas,omitempty"` // voters of each shard; 0: the default
 }
 
@@ -52,7 +53,12 @@ func newPlan(id string, settings Settings, nodes []Node) Plan {
 	p := Plan{ID: id, Settings: settings, Nodes: nodes}
 	var candidates []placement.Node
 	for _, n := range nodes {
-		candidates = append(candidates, placement.Node{Name: n.Name, Zone: n.Zone, NonVoting: n.NonVoting, Capacity: int64(n.Capacity)})
+		candidates = append(candidates, placement.Node{
+			Name:      n.Name,
+			Zone:      n.Zone,
+			NonVoting: n.NonVoting,
+			Capacity:  int64(n.Capacity),
+		})
 	}
 	for _, s := range placement.Create(candidates, int(settings.ShardCount), int(settings.Replicas)) {
 		names := []string{s.Leader}
@@ -92,7 +98,11 @@ func (p *Plan) Members() map[wire.Shard][]wire.Member {
 	for shard, names := range p.Shards {
 		for _, name := range names {
 			n, _ := p.node(name)
-			members[wire.Shard(shard)] = append(members[wire.Shard(shard)], wire.Member{ID: n.Name, PeerAddress: n.PeerAddress, APIAddress: n.APIAddress})
+			members[wire.Shard(shard)] = append(members[wire.Shard(shard)], wire.Member{
+				ID:          n.Name,
+				PeerAddress: n.PeerAddress,
+				APIAddress:  n.APIAddress,
+			})
 		}
 	}
 	return members
@@ -109,7 +119,8 @@ func (p *Plan) Disks() map[string]string {
 
 // check validates a plan, which may have been received from another node.
 func (p *Plan) check() error {
-	if p.ID == "" || len(p.Nodes) == 0 || len(p.Shards) != int(p.ShardCount) || p.ShardCount < 1 || p.ShardCount > store.MaxShards {
+	if p.ID == "" || len(p.Nodes) == 0 || len(p.Shards) != int(p.ShardCount) || p.ShardCount < 1 ||
+		p.ShardCount > store.MaxShards {
 		return fmt.Errorf("the plan of cluster %q is incomplete", p.ID)
 	}
 	if _, err := store.ParseSlotFunction(p.SlotFunction); err != nil {

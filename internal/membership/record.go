@@ -88,16 +88,21 @@ func openRecord(cfg Config) (record, error) {
 	}
 	r, ok := decodeRecord(raw)
 	if !ok {
-		return record{}, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s", directory, recordFile, raftstore.DamageAdvice)
+		return record{}, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s",
+			directory, recordFile, raftstore.DamageAdvice)
 	}
 	if r.Cluster != cluster {
-		return record{}, fmt.Errorf("data directory %s belongs to --cluster=%s, but this node was started with --cluster=%s; start it with the directory's cluster name, or give it another --data", directory, r.Cluster, cluster)
+		return record{}, fmt.Errorf("data directory %s belongs to --cluster=%s, but this node was started with "+
+			"--cluster=%s; start it with the directory's cluster name, or give it another --data",
+			directory, r.Cluster, cluster)
 	}
 	if r.Name != name {
-		return record{}, fmt.Errorf("data directory %s belongs to node %s, but this node was started as %s; start it with --name=%s, or give it another --data", directory, r.Name, name, r.Name)
+		return record{}, fmt.Errorf("data directory %s belongs to node %s, but this node was started as %s; "+
+			"start it with --name=%s, or give it another --data", directory, r.Name, name, r.Name)
 	}
 	if r.NonVoting != cfg.NonVoting {
-		return record{}, fmt.Errorf("data directory %s belongs to a node with --non-voting=%t; start this node with the same value, or remove the node from its cluster and give it an empty --data", directory, r.NonVoting)
+		return record{}, fmt.Errorf("data directory %s belongs to a node with --non-voting=%t; start this node with "+
+			"the same value, or remove the node from its cluster and give it an empty --data", directory, r.NonVoting)
 	}
 	return r, nil
 }
@@ -112,10 +117,17 @@ func newRecord(cfg Config) (record, error) {
 		switch e.Name() {
 		case "lost+found", recordFile + ".tmp":
 		default:
-			return record{}, fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, or lost its record; give an empty directory with --data", directory, e.Name(), recordFile)
+			return record{}, fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, "+
+				"or lost its record; give an empty directory with --data", directory, e.Name(), recordFile)
 		}
 	}
-	r := record{Version: recordVersion, Cluster: cfg.Cluster, Name: cfg.Name, NonVoting: cfg.NonVoting, Disk: raftstore.NewID()}
+	r := record{
+		Version:   recordVersion,
+		Cluster:   cfg.Cluster,
+		Name:      cfg.Name,
+		NonVoting: cfg.NonVoting,
+		Disk:      raftstore.NewID(),
+	}
 	return r, r.save(directory)
 }
 

@@ -28,17 +28,21 @@ type Stopped struct {
 func ReadStopped(directory string) (Stopped, error) {
 	raw, err := os.ReadFile(filepath.Join(directory, recordFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return Stopped{}, fmt.Errorf("%s is not the data directory of a node, as it has no %s: name what was given to 'kvorum serve' as --data", directory, recordFile)
+		return Stopped{}, fmt.Errorf(
+			"%s is not the data directory of a node, as it has no %s: name what was given to 'kvorum serve' as --data",
+			directory, recordFile)
 	}
 	if err != nil {
 		return Stopped{}, err
 	}
 	r, ok := decodeRecord(raw)
 	if !ok {
-		return Stopped{}, fmt.Errorf("%s: %s is corrupt or of another version: leave this directory out", directory, recordFile)
+		return Stopped{}, fmt.Errorf("%s: %s is corrupt or of another version: leave this directory out",
+			directory, recordFile)
 	}
 	if !r.Created || r.Plan == nil {
-		return Stopped{}, fmt.Errorf("%s has no data, as node %s has not joined a cluster: leave this directory out", directory, r.Name)
+		return Stopped{}, fmt.Errorf("%s has no data, as node %s has not joined a cluster: leave this directory out",
+			directory, r.Name)
 	}
 	return Stopped{Cluster: r.Cluster, Disk: r.Disk, Plan: *r.Plan, Replicas: r.Replicas, Table: r.Table}, nil
 }

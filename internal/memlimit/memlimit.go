@@ -53,7 +53,8 @@ func groupLimits(root fs.FS) (limits []uint64) {
 			}
 		}
 		if m.version == 1 { // only this field reflects the limits of ancestors outside the mounted subtree
-			limits = append(limits, field(read(root, path.Join(m.directory(group), "memory.stat")), "hierarchical_memory_limit"))
+			limits = append(limits,
+				field(read(root, path.Join(m.directory(group), "memory.stat")), "hierarchical_memory_limit"))
 		}
 	}
 	return limits

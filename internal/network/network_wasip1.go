@@ -114,7 +114,12 @@ func socketFile(fd int32, name string) (*os.File, error) {
 }
 
 func opError(op, address string, negative int32) error {
-	return &net.OpError{Op: op, Net: "tcp", Addr: namedAddr(address), Err: os.NewSyscallError(op, syscall.Errno(-negative))}
+	return &net.OpError{
+		Op:   op,
+		Net:  "tcp",
+		Addr: namedAddr(address),
+		Err:  os.NewSyscallError(op, syscall.Errno(-negative)),
+	}
 }
 
 // listener adds the bound address to a net.Listener, because a WASI descriptor cannot report it.

@@ -41,7 +41,10 @@ func userTimeout(t *testing.T, c net.Conn) time.Duration {
 		t.Fatal(err)
 	}
 	var ms int
-	if failed := raw.Control(func(fd uintptr) { ms, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout) }); failed != nil || err != nil {
+	failed := raw.Control(func(fd uintptr) {
+		ms, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout)
+	})
+	if failed != nil || err != nil {
 		t.Fatal(failed, err)
 	}
 	return time.Duration(ms) * time.Millisecond
@@ -56,7 +59,9 @@ func TestUnreadRepliesTakeLittleMemory(t *testing.T) {
 	}
 	defer l.Close()
 	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
-		return raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4<<10) })
+		return raw.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4<<10)
+		})
 	}}
 	dialled, err := dialer.Dial("tcp", l.Addr().String())
 	if err != nil {

@@ -85,7 +85,14 @@ func (a *advertiser) node() wire.Node {
 		peers = membership.WithHost(a.peerAddr, a.hostInPlan())
 	}
 	host, _, _ := net.SplitHostPort(peers) // the address has already been validated
-	return wire.Node{Name: a.cfg.Node, Disk: a.member.Disk(), PeerAddress: peers, APIAddress: membership.WithHost(a.cfg.AdvertiseAPI, host), Zone: a.cfg.Zone, NonVoting: a.cfg.NonVoting}
+	return wire.Node{
+		Name:        a.cfg.Node,
+		Disk:        a.member.Disk(),
+		PeerAddress: peers,
+		APIAddress:  membership.WithHost(a.cfg.AdvertiseAPI, host),
+		Zone:        a.cfg.Zone,
+		NonVoting:   a.cfg.NonVoting,
+	}
 }
 
 // hostInPlan returns the host under which this node was known when its cluster was created. If that
@@ -95,7 +102,8 @@ func (a *advertiser) hostInPlan() string {
 	plan, _ := a.member.Plan()
 	for _, first := range plan.Nodes {
 		host, _, _ := net.SplitHostPort(first.PeerAddress)
-		if address, err := netip.ParseAddr(host); first.Name == a.cfg.Node && (err != nil || !address.IsLoopback()) { // match by name, because the disk id may have changed since
+		// match by name, because the disk id may have changed since
+		if address, err := netip.ParseAddr(host); first.Name == a.cfg.Node && (err != nil || !address.IsLoopback()) {
 			return host
 		}
 	}

@@ -123,7 +123,9 @@ func TestSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 
 func testSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 	refused := make(chan struct{}, 1)
-	c := newCluster(t, inMemory(3, node.Config{Logger: loggerThatSignals("another node of this name is running", refused)}))
+	c := newCluster(t, inMemory(3, node.Config{
+		Logger: loggerThatSignals("another node of this name is running", refused),
+	}))
 	c.awaitStoredTable()
 	disk := c.Node("n3").Member().Disk()
 	second := c.Add()
@@ -177,10 +179,12 @@ func TestAdministrationRefusesUnknownParameters(t *testing.T) {
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	c.awaitStoredTable()
 	for _, call := range []string{
-		"POST /v1/cluster/init", "POST /v1/cluster/nodes/n1/drain", "DELETE /v1/cluster/nodes/n1", "POST /v1/cluster/shards/0/split", "POST /v1/tokens", "DELETE /v1/tokens/t",
+		"POST /v1/cluster/init", "POST /v1/cluster/nodes/n1/drain", "DELETE /v1/cluster/nodes/n1",
+		"POST /v1/cluster/shards/0/split", "POST /v1/tokens", "DELETE /v1/tokens/t",
 	} {
 		method, path, _ := strings.Cut(call, " ")
-		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.Node("n1").APIAddress()+path+"?dry_run=true", nil)
+		request, err := http.NewRequestWithContext(t.Context(), method,
+			"http://"+c.Node("n1").APIAddress()+path+"?dry_run=true", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

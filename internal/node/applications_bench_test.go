@@ -21,7 +21,13 @@ import (
 
 func openBenchCluster(b *testing.B) *Dev {
 	collectAsServe(b)
-	cfg := DevConfig{Listen: "127.0.0.1:0", DataDir: b.TempDir(), Shards: 3, Nodes: 3, Tuning: controller.DefaultTuning()}
+	cfg := DevConfig{
+		Listen:  "127.0.0.1:0",
+		DataDir: b.TempDir(),
+		Shards:  3,
+		Nodes:   3,
+		Tuning:  controller.DefaultTuning(),
+	}
 	d, err := OpenDev(b.Context(), cfg)
 	if err != nil {
 		b.Fatal(err)
@@ -31,7 +37,8 @@ func openBenchCluster(b *testing.B) *Dev {
 }
 
 func rawRequestWith(method, path, body string) []byte {
-	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: bench\r\nContent-Length: %d\r\n\r\n%s", method, path, len(body), body)
+	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: bench\r\nContent-Length: %d\r\n\r\n%s",
+		method, path, len(body), body)
 }
 
 // latencies repeats a request on a new connection while goOn holds, and returns the milliseconds
@@ -61,14 +68,16 @@ func BenchmarkTransactionLatency(b *testing.B) {
 	d := openBenchCluster(b)
 	waitReady(b, d)
 	twoPuts := func(a, b string) []byte {
-		return rawRequestWith("POST", "/v1/txn", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"value":"v"},{"op":"put","key":%q,"value":"v"}]}`, a, b))
+		return rawRequestWith("POST", "/v1/txn",
+			fmt.Sprintf(`{"then":[{"op":"put","key":%q,"value":"v"},{"op":"put","key":%q,"value":"v"}]}`, a, b))
 	}
 	names := []string{"put", "one-shard", "two-shards"}
 	requests := [][]byte{rawRequestWith("PUT", "/v1/kv/a", "v"), twoPuts("a", "other-a"), twoPuts("a", "b")}
 	took := make([][]float64, len(requests))
 	for b.Loop() {
 		for i, request := range requests {
-			took[i] = append(took[i], latencies(b, d.APIAddress(), request, before(time.Now().Add(200*time.Millisecond)))...)
+			took[i] = append(took[i],
+				latencies(b, d.APIAddress(), request, before(time.Now().Add(200*time.Millisecond)))...)
 		}
 	}
 	b.ReportMetric(0, "ns/op")
@@ -112,10 +121,16 @@ func storeUntil(b *testing.B, d *Dev, keys int, expiry time.Time) {
 	for first := 0; first < keys; first += len(batch) {
 		ttl := uint64(max(1, time.Until(expiry).Milliseconds()))
 		for i := range batch {
-			batch[i] = wire.BatchOperation{Op: "put", Key: fmt.Append(nil, "session:", first+i), Value: []byte("v"), TTL: ttl}
+			batch[i] = wire.BatchOperation{
+				Op:    "put",
+				Key:   fmt.Append(nil, "session:", first+i),
+				Value: []byte("v"),
+				TTL:   ttl,
+			}
 		}
 		results, err := kv.Batch(b.Context(), batch)
-		if err != nil || slices.ContainsFunc(results, func(r wire.BatchResult) bool { return r.Outcome != wire.Applied }) {
+		if err != nil ||
+			slices.ContainsFunc(results, func(r wire.BatchResult) bool { return r.Outcome != wire.Applied }) {
 			b.Fatal("not all keys were stored:", err)
 		}
 	}

@@ -28,13 +28,15 @@ func TestAuditLogLeavesOutNoChange(t *testing.T) {
 	for i := range calls {
 		c.call("POST", "/v1/tokens", "{}", narrow.Secret)
 		c.call("POST", "/console/api/sign-in", "", narrow.Secret)
-		if _, err := c.client.CreateToken(t.Context(), fmt.Sprint("admin-", i), wire.Permissions{Admin: true}); err != nil {
+		_, err := c.client.CreateToken(t.Context(), fmt.Sprint("admin-", i), wire.Permissions{Admin: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	log.Close(time.Minute)
 	text := out.String()
-	if changes, others := strings.Count(text, "what=admin-"), strings.Count(text, "by=narrow"); changes < calls || others == 0 || others >= calls {
+	changes, others := strings.Count(text, "what=admin-"), strings.Count(text, "by=narrow")
+	if changes < calls || others == 0 || others >= calls {
 		t.Errorf("the log has %d of %d changes, and %d of %d other calls:\n%s", changes, calls, others, 2*calls, text)
 	}
 }

@@ -21,7 +21,14 @@ import (
 func BenchmarkSharedClient(b *testing.B) {
 	collectAsServe(b)
 	ctx := b.Context()
-	dev, err := OpenDev(ctx, DevConfig{Listen: "127.0.0.1:0", DataDir: b.TempDir(), Shards: 1, Nodes: 3, Tuning: controller.DefaultTuning(), Version: "test"})
+	dev, err := OpenDev(ctx, DevConfig{
+		Listen:  "127.0.0.1:0",
+		DataDir: b.TempDir(),
+		Shards:  1,
+		Nodes:   3,
+		Tuning:  controller.DefaultTuning(),
+		Version: "test",
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -31,7 +38,11 @@ func BenchmarkSharedClient(b *testing.B) {
 	_, _ = rand.Read(value)
 	key := func(i int) string { return "key:" + strconv.Itoa(i*7919%keys) }
 	connect := func(address string, alone bool) *client.Client {
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + address}, DisableAutoBatch: alone, MaxIdleConnections: 256})
+		kv, err := client.New(client.Config{
+			Endpoints:          []string{"http://" + address},
+			DisableAutoBatch:   alone,
+			MaxIdleConnections: 256,
+		})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -60,15 +71,34 @@ func BenchmarkSharedClient(b *testing.B) {
 	}
 	leader := connect(byLeading[true], false)
 	b.Run("batch", load(16, batchSize, func(i int) error { return batch(leader, i, batchSize) }))
-	for name, kv := range map[string]*client.Client{"leader": leader, "follower": connect(byLeading[false], false), "alone": connect(byLeading[true], true)} {
-		b.Run("put-"+name, load(256, 1, func(i int) error { _, err := kv.Put(ctx, key(i), value); return err }))
-		b.Run("get-"+name, load(256, 1, func(i int) error { _, err := kv.Get(ctx, key(i)); return err }))
+	for name, kv := range map[string]*client.Client{
+		"leader":   leader,
+		"follower": connect(byLeading[false], false),
+		"alone":    connect(byLeading[true], true),
+	} {
+		b.Run("put-"+name, load(256, 1, func(i int) error {
+			_, err := kv.Put(ctx, key(i), value)
+			return err
+		}))
+		b.Run("get-"+name, load(256, 1, func(i int) error {
+			_, err := kv.Get(ctx, key(i))
+			return err
+		}))
 	}
 	// All small writes are forwarded in the key stream, so these should cost about the same.
 	forwarder := connect(byLeading[false], true)
-	b.Run("forwarded-put", load(256, 1, func(i int) error { _, err := forwarder.Put(ctx, key(i), value); return err }))
-	b.Run("forwarded-ttl", load(256, 1, func(i int) error { _, err := forwarder.Put(ctx, key(i), value, client.TTL(time.Hour)); return err }))
-	b.Run("forwarded-increment", load(256, 1, func(i int) error { _, _, err := forwarder.Increment(ctx, "sum:"+key(i), 1); return err }))
+	b.Run("forwarded-put", load(256, 1, func(i int) error {
+		_, err := forwarder.Put(ctx, key(i), value)
+		return err
+	}))
+	b.Run("forwarded-ttl", load(256, 1, func(i int) error {
+		_, err := forwarder.Put(ctx, key(i), value, client.TTL(time.Hour))
+		return err
+	}))
+	b.Run("forwarded-increment", load(256, 1, func(i int) error {
+		_, _, err := forwarder.Increment(ctx, "sum:"+key(i), 1)
+		return err
+	}))
 }
 
 // load is a benchmark in which each call does so many operations.

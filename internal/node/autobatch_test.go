@@ -16,7 +16,10 @@ func TestAutoBatchAtACutOffReplicaIsRefused(t *testing.T) {
 		c := newCluster(t, withTLS(3, withSecrets(access.NewSecret())))
 		gets := []*kv.Request{{Operation: kv.Get, Key: []byte("b"), Consistency: wire.Linearizable}}
 		isAnswered := func() bool {
-			results, err := c.Nodes[0].Replicas().Get(0).ExecuteBatch(t.Context(), gets, kv.BatchOptions{Auto: true, AttemptTimeout: time.Second})
+			results, err := c.Nodes[0].Replicas().Get(0).ExecuteBatch(t.Context(), gets, kv.BatchOptions{
+				Auto:           true,
+				AttemptTimeout: time.Second,
+			})
 			if err == nil {
 				results.Close()
 			}

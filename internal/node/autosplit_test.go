@@ -24,7 +24,9 @@ func (c *cluster) hasFinding(kv *client.Client, text string) bool {
 	c.must(err)
 	plan, err := kv.Plan(c.t.Context())
 	c.must(err)
-	return slices.ContainsFunc(diagnosis.Findings(status, plan), func(f diagnosis.Finding) bool { return strings.Contains(f.Text, text) })
+	return slices.ContainsFunc(diagnosis.Findings(status, plan), func(f diagnosis.Finding) bool {
+		return strings.Contains(f.Text, text)
+	})
 }
 
 func TestLargeShardIsSplitUnlessThatIsTurnedOff(t *testing.T) {

@@ -29,7 +29,12 @@ type capacity struct {
 }
 
 func newCapacity(cfg Config) *capacity {
-	c := &capacity{quota: cfg.MemoryQuota, fixed: cfg.Tuning.JournalBytes + uint64(cfg.Tuning.DiskReserveBytes), directory: cfg.DataDir, freeSpace: freeSpace}
+	c := &capacity{
+		quota:     cfg.MemoryQuota,
+		fixed:     cfg.Tuning.JournalBytes + uint64(cfg.Tuning.DiskReserveBytes),
+		directory: cfg.DataDir,
+		freeSpace: freeSpace,
+	}
 	c.update()
 	return c
 }
@@ -57,7 +62,8 @@ func (c *capacity) update() {
 // result does not depend on how much the node already stores.
 func (c *capacity) measure() uint64 {
 	space, known := c.freeSpace(c.directory)
-	for path := c.directory; !known && path != filepath.Dir(path); { // the directory may not exist yet, so try its ancestors
+	// the directory may not exist yet, so try its ancestors
+	for path := c.directory; !known && path != filepath.Dir(path); {
 		path = filepath.Dir(path)
 		space, known = c.freeSpace(path)
 	}

@@ -10,7 +10,12 @@ import (
 
 func TestCapacityFollowsMemoryAndDisk(t *testing.T) {
 	var free uint64
-	c := &capacity{quota: 1000, fixed: 500, directory: memdir.New(t), freeSpace: func(string) (uint64, bool) { return free, true }}
+	c := &capacity{
+		quota:     1000,
+		fixed:     500,
+		directory: memdir.New(t),
+		freeSpace: func(string) (uint64, bool) { return free, true },
+	}
 	for _, step := range []struct {
 		name            string
 		free, own, want uint64

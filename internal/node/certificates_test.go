@@ -32,7 +32,8 @@ func TestNodesUseCertificatesOfTheUser(t *testing.T) {
 
 		member, err := access.LoadCertificate(other.File, other.KeyFile, authority.File)
 		c.must(err)
-		conn, _, err := peer.NewCertificateSecurity(member).Dial(t.Context(), peer.Identity{Cluster: c.Config.Cluster}, peer.API, peer.Target{Address: c.Nodes[0].PeerAddress(), Dial: c.Dial})
+		conn, _, err := peer.NewCertificateSecurity(member).Dial(t.Context(), peer.Identity{Cluster: c.Config.Cluster},
+			peer.API, peer.Target{Address: c.Nodes[0].PeerAddress(), Dial: c.Dial})
 		c.must(err)
 		conn.Close()
 		c.refuses(client.Config{TLS: admin.TLS}, peer.NewSecurity([]access.Secret{secret}))

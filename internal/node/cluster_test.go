@@ -83,9 +83,12 @@ func (c *cluster) must(err error) {
 
 // send makes one request over TLS, without the retries of a client. It returns the reply and its
 // body.
-func (c *cluster) send(config client.Config, method string, n *testcluster.Node, path, body string) (*http.Response, string) {
+func (c *cluster) send(
+	config client.Config, method string, n *testcluster.Node, path, body string,
+) (*http.Response, string) {
 	c.t.Helper()
-	request, err := http.NewRequestWithContext(c.t.Context(), method, "https://"+n.APIAddress()+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(c.t.Context(), method, "https://"+n.APIAddress()+path,
+		strings.NewReader(body))
 	c.must(err)
 	if config.Token != "" {
 		request.Header.Set("Authorization", "Bearer "+config.Token)

@@ -82,9 +82,17 @@ type heapState struct {
 }
 
 func readHeap() heapState {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/scan/stack:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
+	}
 	metrics.Read(samples)
-	return heapState{live: samples[0].Value.Uint64(), stacks: samples[1].Value.Uint64(), allocated: samples[2].Value.Uint64()}
+	return heapState{
+		live:      samples[0].Value.Uint64(),
+		stacks:    samples[1].Value.Uint64(),
+		allocated: samples[2].Value.Uint64(),
+	}
 }
 
 // The process counts as idle if it allocates less than pauseBytes within pauseTime.

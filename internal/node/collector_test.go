@@ -88,7 +88,8 @@ func TestMemoryIsReleasedInAPauseAfterTheDataChanged(t *testing.T) {
 		"deleted much":        {2000 * mib, 1000 * mib, 0, true},
 	} {
 		now := heapState{live: c.live, allocated: 1<<30 + c.allocated}
-		if got := shouldRelease(now, heapState{allocated: 1 << 30}, skipLargeGrowth(now, heapState{live: c.liveAtRelease})); got != c.want {
+		got := shouldRelease(now, heapState{allocated: 1 << 30}, skipLargeGrowth(now, heapState{live: c.liveAtRelease}))
+		if got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -143,7 +143,10 @@ func (c Config) withDefaults() Config {
 // of replicas, because replicas are opened later, when the caller may no longer be waiting for
 // errors.
 func (c Config) check() error {
-	errs := []error{required("--cluster", c.Cluster), required("--name", c.Node), c.checkAddresses(), c.checkStorage(), c.Timing.withDefaults().Validate()}
+	errs := []error{
+		required("--cluster", c.Cluster), required("--name", c.Node), c.checkAddresses(), c.checkStorage(),
+		c.Timing.withDefaults().Validate(),
+	}
 	if c.ShardCount < 1 || c.ShardCount > MaxShards {
 		errs = append(errs, fmt.Errorf("--shards is %d: give 1 to %d", c.ShardCount, MaxShards))
 	}
@@ -186,9 +189,17 @@ func required(what, value string) error {
 // checkAddresses checks only the syntax of names and addresses. Whether an address is reachable
 // shows only later, and can change.
 func (c Config) checkAddresses() error {
-	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkName("--zone", c.Zone), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
+	errs := []error{
+		checkName("--cluster", c.Cluster),
+		checkName("--name", c.Node),
+		checkName("--zone", c.Zone),
+		checkAddress("--listen", c.Listen),
+		checkAddress("--peer-listen", c.PeerListen),
+		checkAddressList("--join", c.Join),
+	}
 	if kv.NodeOf(c.Node) != c.Node {
-		errs = append(errs, fmt.Errorf("--name: %q contains ~, which the ids of replicas use: choose a name without it", c.Node))
+		errs = append(errs,
+			fmt.Errorf("--name: %q contains ~, which the ids of replicas use: choose a name without it", c.Node))
 	}
 	if c.AdvertiseAPI != "" {
 		errs = append(errs, checkAddress("--advertise-api", c.AdvertiseAPI))
@@ -202,7 +213,8 @@ func (c Config) checkAddresses() error {
 // checkMaxValueBytes refuses a limit above what listings, watches and backups can carry.
 func checkMaxValueBytes(limit int64) error {
 	if limit > wire.HighestMaxValueBytes {
-		return fmt.Errorf("--max-value-bytes may be at most %d MiB: store larger values in parts", wire.HighestMaxValueBytes>>20)
+		return fmt.Errorf("--max-value-bytes may be at most %d MiB: store larger values in parts",
+			wire.HighestMaxValueBytes>>20)
 	}
 	return nil
 }

@@ -17,12 +17,22 @@ import (
 func TestDevWithoutTuningTakesWrites(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		on := new(memnet.Network)
-		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Limits: Config{Network: on}})
+		d, err := OpenDev(t.Context(), DevConfig{
+			Listen:  "127.0.0.1:8080",
+			DataDir: memdir.New(t),
+			Shards:  1,
+			Nodes:   3,
+			Limits:  Config{Network: on},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer d.Close(context.Background())
-		kv, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, Dial: on.Dial, AutoIdempotency: true})
+		kv, err := client.New(client.Config{
+			Endpoints:       []string{"http://127.0.0.1:8080"},
+			Dial:            on.Dial,
+			AutoIdempotency: true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +58,12 @@ func TestIncompleteConfigurationsAreRefused(t *testing.T) {
 	want(err, "--cluster", "--name", "--data", "--shards")
 	_, err = OpenRouter(t.Context(), RouterConfig{Listen: address, Timing: Timing{LeaderWait: -1}})
 	want(err, "--cluster", "--seeds", "leader-wait")
-	_, err = OpenDev(t.Context(), DevConfig{Shards: 1, Nodes: 1, SlotFunction: 9, Tuning: Tuning{HeartbeatTimeout: time.Second}})
+	_, err = OpenDev(t.Context(), DevConfig{
+		Shards:       1,
+		Nodes:        1,
+		SlotFunction: 9,
+		Tuning:       Tuning{HeartbeatTimeout: time.Second},
+	})
 	want(err, "--listen", "--data", "slot function", "DefaultTuning", "election-timeout")
 	if written, _ := os.ReadDir("."); len(written) > 0 {
 		t.Errorf("written: %v", written)

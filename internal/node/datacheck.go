@@ -17,7 +17,8 @@ const dataCheckInterval = time.Second
 // would keep acknowledging writes, and counting towards majorities, with data that is gone after a
 // restart. It returns when ctx ends.
 func (n *Node) dataCheckLoop(ctx context.Context) {
-	directory, _ := os.Stat(n.cfg.DataDir) // if Stat fails, a missing directory is still noticed, but a replaced one is not
+	// if Stat fails, a missing directory is still noticed, but a replaced one is not
+	directory, _ := os.Stat(n.cfg.DataDir)
 	for await.Sleep(ctx, dataCheckInterval) {
 		if err := n.checkData(directory); err != nil && ctx.Err() == nil {
 			n.host.stopWrites()

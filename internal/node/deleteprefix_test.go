@@ -26,7 +26,10 @@ func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
 	failures := make(chan error, 2)
 	repeat := func(do func(context.Context, *client.Client) error) {
 		// The client would hide a refusal by sending the request again.
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.Node("n1").APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
+		kv, err := client.New(client.Config{
+			Endpoints: []string{"http://" + c.Node("n1").APIAddress()},
+			Retry:     client.RetryPolicy{MaxAttempts: 1},
+		})
 		for err == nil && ctx.Err() == nil {
 			err = do(context.WithoutCancel(ctx), kv)
 		}

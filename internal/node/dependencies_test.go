@@ -40,7 +40,9 @@ func wantReadiness(t *testing.T, r *node.Stack, reason string) {
 	if (reply.Code == http.StatusOK) != (reason == "") || !strings.Contains(reply.Body.String(), reason) {
 		t.Errorf("ready says %d %s, want the reason %q", reply.Code, reply.Body, reason)
 	}
-	if metrics := askRouter(r, "GET", "/metrics", ""); metrics.Code == http.StatusOK && regexp.MustCompile(`(?m)^kvorum_server_ready\S* 1`).Match(metrics.Body.Bytes()) != (reason == "") {
+	metrics := askRouter(r, "GET", "/metrics", "")
+	if metrics.Code == http.StatusOK &&
+		regexp.MustCompile(`(?m)^kvorum_server_ready\S* 1`).Match(metrics.Body.Bytes()) != (reason == "") {
 		t.Errorf("kvorum_server_ready does not agree with the reason %q", reason)
 	}
 }
@@ -82,11 +84,15 @@ func TestTokensOutlastShardZero(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
-		for i, r := range []*node.Stack{c.Nodes[one[0]].Stack(), c.Nodes[one[1]].Stack(), c.Nodes[zero[2]].Stack(), router.Stack()} {
+		for i, r := range []*node.Stack{
+			c.Nodes[one[0]].Stack(), c.Nodes[one[1]].Stack(), c.Nodes[zero[2]].Stack(), router.Stack(),
+		} {
 			wantReadiness(t, r, "")
-			valid, old := askRouter(r, "PUT", "/v1/kv/app:a", token), askRouter(r, "PUT", "/v1/kv/app:a", revoked.Secret)
+			valid := askRouter(r, "PUT", "/v1/kv/app:a", token)
+			old := askRouter(r, "PUT", "/v1/kv/app:a", revoked.Secret)
 			if valid.Code/100 != 2 || old.Code != http.StatusUnauthorized {
-				t.Errorf("server %d: the valid token gets %d %s, the revoked one %d", i, valid.Code, valid.Body, old.Code)
+				t.Errorf("server %d: the valid token gets %d %s, the revoked one %d",
+					i, valid.Code, valid.Body, old.Code)
 			}
 		}
 		security.StrictRevocation = true
@@ -155,10 +161,15 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 		path   string
 		damage func(string) error
 	}{
-		"deleted": {"", os.RemoveAll}, "replaced": {"", replaceByCopy}, "record": {"node.json", os.Remove},
-		"replica replaced": {"shard-1", replaceByCopy}, "log": {"shard-1/raft.db", os.Remove}, "journal": {"journal", os.Remove},
+		"deleted":           {"", os.RemoveAll},
+		"replaced":          {"", replaceByCopy},
+		"record":            {"node.json", os.Remove},
+		"replica replaced":  {"shard-1", replaceByCopy},
+		"log":               {"shard-1/raft.db", os.Remove},
+		"journal":           {"journal", os.Remove},
 		"journal truncated": {"journal", func(path string) error { return os.Truncate(path, 0) }},
-		"identity":          {"shard-1/identity.json", os.Remove}, "snapshots": {"shard-1/snapshots", os.RemoveAll},
+		"identity":          {"shard-1/identity.json", os.Remove},
+		"snapshots":         {"shard-1/snapshots", os.RemoveAll},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			c := newCluster(t, inMemory(1, node.Config{}))
@@ -171,7 +182,8 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 			c.must(test.damage(filepath.Join(c.Config.DataDir, "n1", test.path)))
 			ctx, cancel := context.WithTimeout(t.Context(), 2*node.DataCheckInterval)
 			defer cancel()
-			if err := c.Nodes[0].Wait(ctx); err == nil || !strings.Contains(err.Error(), "deleted, replaced or unmounted") {
+			if err := c.Nodes[0].Wait(ctx); err == nil ||
+				!strings.Contains(err.Error(), "deleted, replaced or unmounted") {
 				t.Errorf("the node ends with %v", err)
 			}
 			wantReadiness(t, c.Nodes[0].Stack(), "stopping")
@@ -193,7 +205,13 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 			if i == 0 {
 				own = short
 			}
-			cfg.Security = node.Security{Certificate: own.File, Key: own.KeyFile, PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
+			cfg.Security = node.Security{
+				Certificate:     own.File,
+				Key:             own.KeyFile,
+				PeerCertificate: own.File,
+				PeerKey:         own.KeyFile,
+				PeerAuthority:   authority.File,
+			}
 		}
 		c := newCluster(t, options)
 		install := func(next *testcert.Certificate) {
@@ -210,7 +228,8 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 
 		time.Sleep(time.Until(short.Parsed.NotAfter) + 2*time.Second)
 		wantReadiness(t, c.Nodes[0].Stack(), "renew it")
-		if _, findings := c.send(config, "GET", c.Nodes[0], "/v1/cluster/findings", ""); !strings.Contains(findings, "renew it") {
+		_, findings := c.send(config, "GET", c.Nodes[0], "/v1/cluster/findings", "")
+		if !strings.Contains(findings, "renew it") {
 			t.Errorf("the findings are %s", findings)
 		}
 		c.Nodes[0].Await("given up leading", func() bool { return !leads() })
@@ -221,7 +240,8 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 		c.Links.CutOff()
 		_, err := c.Connect(config, c.Nodes[0]).Put(t.Context(), "a", nil)
 		c.must(err)
-		if reply, body := c.send(config, "GET", c.Nodes[0], "/v1/health/ready", ""); reply.StatusCode != http.StatusOK || !reply.TLS.PeerCertificates[0].Equal(renewed.Parsed) {
+		if reply, body := c.send(config, "GET", c.Nodes[0], "/v1/health/ready",
+			""); reply.StatusCode != http.StatusOK || !reply.TLS.PeerCertificates[0].Equal(renewed.Parsed) {
 			t.Errorf("not ready with the new certificate: %s", body)
 		}
 	})
@@ -242,8 +262,14 @@ func TestOldConnectionsStayWhenAllCertificatesExpire(t *testing.T) {
 // TestCallsLeaveALeaderThatHangs: they come at the moment at which it stops, at another node.
 func TestCallsLeaveALeaderThatHangs(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *client.Client) error{
-		"get": func(ctx context.Context, kv *client.Client) error { _, err := kv.Get(ctx, "a"); return err },
-		"put": func(ctx context.Context, kv *client.Client) error { _, err := kv.Put(ctx, "a", nil); return err },
+		"get": func(ctx context.Context, kv *client.Client) error {
+			_, err := kv.Get(ctx, "a")
+			return err
+		},
+		"put": func(ctx context.Context, kv *client.Client) error {
+			_, err := kv.Put(ctx, "a", nil)
+			return err
+		},
 		"backup": func(ctx context.Context, kv *client.Client) error {
 			return kv.Backup(ctx, func(io.Reader) error { return nil })
 		},

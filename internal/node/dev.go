@@ -68,10 +68,12 @@ type Dev struct {
 // OpenDev starts the cluster. The same DataDir may be opened again on other ports.
 func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if cfg.Shards < 1 || cfg.Shards > store.MaxShards || cfg.Nodes < 1 || cfg.Nodes > 9 {
-		return nil, fmt.Errorf("%d shards on %d nodes: give 1-%d shards and 1-9 nodes", cfg.Shards, cfg.Nodes, store.MaxShards)
+		return nil, fmt.Errorf("%d shards on %d nodes: give 1-%d shards and 1-9 nodes",
+			cfg.Shards, cfg.Nodes, store.MaxShards)
 	}
 	storage := Config{DataDir: cfg.DataDir, SlotFunction: cfg.SlotFunction, Tuning: cfg.Tuning}
-	if err := errors.Join(checkAddress("--listen", cfg.Listen), storage.checkStorage(), cfg.Limits.Timing.withDefaults().Validate()); err != nil {
+	if err := errors.Join(checkAddress("--listen", cfg.Listen), storage.checkStorage(),
+		cfg.Limits.Timing.withDefaults().Validate()); err != nil {
 		return nil, err
 	}
 	if cfg.Logger == nil {
@@ -79,7 +81,8 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	}
 	cfg.Limits.Network = orSockets(cfg.Limits.Network)
 	nodes := cfg.Nodes + 1 // and the router
-	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
+	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes),
+		checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
 		return nil, err
 	}
 	// Listen before anything is written to disk, because most failed starts fail here.
@@ -88,7 +91,9 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 		return nil, portError("listen", cfg.Listen, err)
 	}
 	if !isLoopback(front.Addr()) && !cfg.Limits.Security.Insecure {
-		return nil, errors.Join(fmt.Errorf("--listen %s: whoever reaches this address could read and change everything; allow it with --insecure", front.Addr()), front.Close())
+		return nil, errors.Join(fmt.Errorf(
+			"--listen %s: whoever reaches this address could read and change everything; allow it with --insecure",
+			front.Addr()), front.Close())
 	}
 	if err := claimDevDirectory(cfg.DataDir, devSize{cfg.Shards, cfg.Nodes}); err != nil {
 		return nil, errors.Join(err, front.Close())
@@ -185,7 +190,9 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 		gatherers = append(gatherers, withLabel(n.registry, "node", n.cfg.Node))
 	}
 	stack := limits.stackConfig(peer.Identity{Cluster: "dev", Node: "router-dev"}, registry, &protection{})
-	stack.Router.Seeds, stack.Router.Addresses, stack.Router.ShardCount = d.Nodes[0].cfg.Join, d.Nodes[0].cfg.Addresses, uint32(cfg.Shards)
+	stack.Router.Seeds = d.Nodes[0].cfg.Join
+	stack.Router.Addresses = d.Nodes[0].cfg.Addresses
+	stack.Router.ShardCount = uint32(cfg.Shards)
 	stack.health.needsAll = true
 	stack.API.Gatherer = gatherers
 	stack.API.HostsEverywhere = true // check Host on all addresses: a container's port may be published on loopback

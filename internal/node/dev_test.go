@@ -16,14 +16,23 @@ import (
 // devTuning lets a leader outlast a stall of a second. The first election waits for no timeout.
 func devTuning() controller.Tuning {
 	t := controller.DefaultTuning()
-	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 1500*time.Millisecond, 1500*time.Millisecond, 1500*time.Millisecond
+	t.HeartbeatTimeout = 1500 * time.Millisecond
+	t.ElectionTimeout = 1500 * time.Millisecond
+	t.LeaderLeaseTimeout = 1500 * time.Millisecond
 	t.DiskReserveBytes, t.JournalBytes = 64<<10, 1<<20
 	return t
 }
 
 func openDev(t *testing.T, directory string) *Dev {
 	t.Helper()
-	d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: directory, Shards: 3, Nodes: 3, Tuning: devTuning(), Version: "test"})
+	d, err := OpenDev(t.Context(), DevConfig{
+		Listen:  "127.0.0.1:0",
+		DataDir: directory,
+		Shards:  3,
+		Nodes:   3,
+		Tuning:  devTuning(),
+		Version: "test",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +66,8 @@ func closeDev(t testing.TB, d *Dev) {
 
 func call(t testing.TB, d *Dev, method, path, body string) (int, http.Header, string) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+d.APIAddress()+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+d.APIAddress()+path,
+		strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +101,14 @@ func TestDevClusterServesAndKeepsItsData(t *testing.T) {
 			t.Fatalf("GET %s: %d %s", key, status, body)
 		}
 	}
-	if _, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: directory, Shards: 4, Nodes: 3, Tuning: devTuning()}); err == nil || !strings.Contains(err.Error(), "--shards 3 --nodes 3") {
+	_, err := OpenDev(t.Context(), DevConfig{
+		Listen:  "127.0.0.1:0",
+		DataDir: directory,
+		Shards:  4,
+		Nodes:   3,
+		Tuning:  devTuning(),
+	})
+	if err == nil || !strings.Contains(err.Error(), "--shards 3 --nodes 3") {
 		t.Fatalf("opened with another shape: %v", err)
 	}
 }

@@ -40,7 +40,8 @@ func checkDevDirectory(directory string, want devSize) error {
 		return makeDevDirectory(directory, want)
 	}
 	if err != nil {
-		return fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode, or give another with --data", directory, err)
+		return fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode, or give another with --data",
+			directory, err)
 	}
 	var have devSize
 	if err := json.Unmarshal(raw, &have); err != nil {
@@ -50,7 +51,9 @@ func checkDevDirectory(directory string, want devSize) error {
 		return fmt.Errorf("%s has an unknown format: give another directory with --data", path)
 	}
 	if have.Shards != want.Shards || have.Nodes > want.Nodes {
-		return fmt.Errorf("data directory %s was made with --shards %d --nodes %d: start it with these, or give another directory with --data; 'kvorum cluster split' makes more shards", directory, have.Shards, have.Nodes)
+		return fmt.Errorf("data directory %s was made with --shards %d --nodes %d: start it with these, "+
+			"or give another directory with --data; 'kvorum cluster split' makes more shards",
+			directory, have.Shards, have.Nodes)
 	}
 	if have == want {
 		return nil
@@ -75,11 +78,14 @@ func makeDevDirectory(directory string, size devSize) error {
 	}
 	entries, err := os.ReadDir(directory)
 	if err != nil {
-		return fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode, or give another with --data", directory, err)
+		return fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode, or give another with --data",
+			directory, err)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" && !atomicfile.IsTemporary(e.Name(), devFile) {
-			return fmt.Errorf("data directory %s holds %q but no %s: kvorum dev did not make it; give an empty directory with --data", directory, e.Name(), devFile)
+			return fmt.Errorf(
+				"data directory %s holds %q but no %s: kvorum dev did not make it; give an empty directory with --data",
+				directory, e.Name(), devFile)
 		}
 	}
 	return size.save(directory)

@@ -15,7 +15,13 @@ import (
 // mustRefuseDev starts a dev cluster that must not start, and returns the error's text.
 func mustRefuseDev(t *testing.T, directory, listen string, shards int) string {
 	t.Helper()
-	d, err := OpenDev(t.Context(), DevConfig{Listen: listen, DataDir: directory, Shards: shards, Nodes: 1, Tuning: devTuning()})
+	d, err := OpenDev(t.Context(), DevConfig{
+		Listen:  listen,
+		DataDir: directory,
+		Shards:  shards,
+		Nodes:   1,
+		Tuning:  devTuning(),
+	})
 	if err == nil {
 		closeDev(t, d)
 		t.Fatal("it started")
@@ -25,7 +31,13 @@ func mustRefuseDev(t *testing.T, directory, listen string, shards int) string {
 
 func mustStartDev(t *testing.T, directory string, shards int) {
 	t.Helper()
-	d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: directory, Shards: shards, Nodes: 1, Tuning: devTuning()})
+	d, err := OpenDev(t.Context(), DevConfig{
+		Listen:  "127.0.0.1:0",
+		DataDir: directory,
+		Shards:  shards,
+		Nodes:   1,
+		Tuning:  devTuning(),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +95,8 @@ func TestDevRefusesDirectoryWithOtherFiles(t *testing.T) {
 // a crash.
 func TestDevTakesFreshDirectory(t *testing.T) {
 	directory := memdir.New(t)
-	err := errors.Join(os.Mkdir(filepath.Join(directory, "lost+found"), 0o700), os.WriteFile(filepath.Join(directory, devFile+".123456.tmp"), []byte(`{"sha`), 0o600))
+	err := errors.Join(os.Mkdir(filepath.Join(directory, "lost+found"), 0o700),
+		os.WriteFile(filepath.Join(directory, devFile+".123456.tmp"), []byte(`{"sha`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}

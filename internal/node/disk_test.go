@@ -42,7 +42,12 @@ func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
 			}
 		}
 		release, ended := make(chan struct{}), make(chan error, 1)
-		go func() { ended <- stalled.Disk().Watch(func() error { <-release; return nil }) }()
+		go func() {
+			ended <- stalled.Disk().Watch(func() error {
+				<-release
+				return nil
+			})
+		}()
 		for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; <-next {
 			if time.Now().After(deadline) {
 				t.Errorf("nobody took over from the node with the stalled disk: %v", c.leaders())

@@ -61,7 +61,8 @@ func testSilentNodeIsReplacedAfterReplaceAfterAndNotBefore(t *testing.T) {
 		t.Fatalf("the silent node lost a replica too early: %+v, %v", plan, err)
 	}
 	c.eventually("n4 to have the replicas of n3", func(plan wire.PlacementPlan) bool {
-		return planned(plan, "n3").Replicas == 0 && planned(plan, "n4").Replicas == 2 && planned(plan, "n2").MayNotStop == ""
+		return planned(plan, "n3").Replicas == 0 && planned(plan, "n4").Replicas == 2 &&
+			planned(plan, "n2").MayNotStop == ""
 	})
 	c.Node("n2").Stop() // only the new replicas keep the majority
 	for _, key := range keys {
@@ -107,7 +108,8 @@ func testStatusWarnsOfJoinAddressOfRemovedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	time.Sleep(5 * time.Second) // all nodes get the new table
-	if text, want := c.finding("stale-join"), "--join of n1, n2, n4 names "+c.Config.Join[2]+", where"; !strings.HasPrefix(text, want) {
+	text, want := c.finding("stale-join"), "--join of n1, n2, n4 names "+c.Config.Join[2]+", where"
+	if !strings.HasPrefix(text, want) {
 		t.Errorf("the warning is %q, want %q", text, want)
 	}
 }
@@ -130,7 +132,11 @@ func testStatusWarnsWhileMostKeysEndAlike(t *testing.T) {
 	} {
 		var batch []wire.BatchOperation
 		for i := range 600 {
-			batch = append(batch, wire.BatchOperation{Op: "put", Key: fmt.Appendf(nil, step.format, i), Value: []byte("v")})
+			batch = append(batch, wire.BatchOperation{
+				Op:    "put",
+				Key:   fmt.Appendf(nil, step.format, i),
+				Value: []byte("v"),
+			})
 		}
 		if _, err := c.client.Batch(t.Context(), batch); err != nil {
 			t.Fatal(err)
@@ -160,12 +166,16 @@ func testNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
 	for range 3 {
 		c.Add().Start()
 	}
-	c.eventually("n3 to be replaced", func(plan wire.PlacementPlan) bool { return len(plan.Nodes) == 6 && planned(plan, "n3").Replicas == 0 })
+	c.eventually("n3 to be replaced", func(plan wire.PlacementPlan) bool {
+		return len(plan.Nodes) == 6 && planned(plan, "n3").Replicas == 0
+	})
 	for _, name := range []string{"n1", "n2"} {
 		if _, err := c.client.DrainNode(t.Context(), name, false); err != nil {
 			t.Fatal(err)
 		}
-		c.eventually(name+" to be empty", func(plan wire.PlacementPlan) bool { return planned(plan, name).Replicas == 0 })
+		c.eventually(name+" to be empty", func(plan wire.PlacementPlan) bool {
+			return planned(plan, name).Replicas == 0
+		})
 	}
 	time.Sleep(5 * time.Second) // they delete their replicas
 	c.Node("n3").Config.Join = nil

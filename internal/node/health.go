@@ -69,12 +69,18 @@ func (h *health) NotReady(ctx context.Context) []string {
 		return []string{"the slot table is not known yet"}
 	}
 	isStarting := time.Since(h.started) < startupPeriod
-	reasons := reasonsOfEach(h.locals(), func(local *replica.Replica) []string { return h.ofReplica(ctx, local, isStarting) })
+	reasons := reasonsOfEach(h.locals(), func(local *replica.Replica) []string {
+		return h.ofReplica(ctx, local, isStarting)
+	})
 	if h.replicas == nil && (isStarting || h.needsAll) {
-		reasons = reasonsOfEach(h.dir.Routing().Shards(), func(shard wire.Shard) []string { return h.ofShard(ctx, shard) })
+		reasons = reasonsOfEach(h.dir.Routing().Shards(), func(shard wire.Shard) []string {
+			return h.ofShard(ctx, shard)
+		})
 	}
 	if reasons = append(reasons, h.ofServer()...); len(reasons) == 0 && !h.reachesAnyShard(ctx) {
-		return []string{"it reaches no shard with a majority of ready replicas: start the other nodes, or repair the network"}
+		return []string{
+			"it reaches no shard with a majority of ready replicas: start the other nodes, or repair the network",
+		}
 	}
 	return reasons
 }
@@ -186,7 +192,7 @@ func reasonsOfEach[T any](items []T, check func(T) []string) []string {
 // few voters.
 func (h *health) NotReplicated() (reasons []string) {
 	routing, self := h.dir.Routing(), h.dir.Self()
-	if routing.Table.Version == 0 || h.replicas != nil && self == nil {
+	if routing.Table.Version == 0 || (h.replicas != nil && self == nil) {
 		return []string{"it has not joined a cluster yet"}
 	}
 	if self == nil || self.NonVoting {
@@ -194,7 +200,8 @@ func (h *health) NotReplicated() (reasons []string) {
 	}
 	for _, shard := range routing.Shards() {
 		voters := routing.Table.Shards[shard]
-		isNeeded := len(voters) < int(routing.Table.Settings.Replicas) || slices.ContainsFunc(voters, func(m wire.Member) bool { return m.ID == h.node })
+		isNeeded := len(voters) < int(routing.Table.Settings.Replicas) ||
+			slices.ContainsFunc(voters, func(m wire.Member) bool { return m.ID == h.node })
 		if local := h.replicas.Get(shard); isNeeded && (local == nil || !local.Controller().IsVoter()) {
 			reasons = append(reasons, fmt.Sprintf("shard %d has no voting replica here yet", shard))
 		}

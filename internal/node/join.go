@@ -16,10 +16,25 @@ import (
 // openMember opens the record of the node's cluster in the data directory.
 func (n *Node) openMember() (err error) {
 	n.member, err = membership.Open(membership.Config{
-		Directory: n.cfg.DataDir, Cluster: n.cfg.Cluster, Name: n.cfg.Node, APIAddress: n.cfg.AdvertiseAPI, PeerAddress: cmp.Or(n.cfg.AdvertisePeer, n.peerAddr), Zone: n.cfg.Zone, NonVoting: n.cfg.NonVoting, Join: n.cfg.Join,
-		Settings: membership.Settings{ShardCount: n.cfg.ShardCount, Replicas: n.cfg.Replicas, SlotFunction: n.cfg.SlotFunction.String(), IdempotencyBytes: n.cfg.IdempotencyBytes / uint64(n.cfg.ShardCount)},
-		Network:  membership.NewNetwork(peer.Identity{Cluster: n.cfg.Cluster, Node: n.cfg.Node}, n.security, n.cfg.Network.Dial),
-		Logger:   n.cfg.Logger, MissedBy: n.missedBy, Capacity: n.capacity.bytes(),
+		Directory:   n.cfg.DataDir,
+		Cluster:     n.cfg.Cluster,
+		Name:        n.cfg.Node,
+		APIAddress:  n.cfg.AdvertiseAPI,
+		PeerAddress: cmp.Or(n.cfg.AdvertisePeer, n.peerAddr),
+		Zone:        n.cfg.Zone,
+		NonVoting:   n.cfg.NonVoting,
+		Join:        n.cfg.Join,
+		Settings: membership.Settings{
+			ShardCount:       n.cfg.ShardCount,
+			Replicas:         n.cfg.Replicas,
+			SlotFunction:     n.cfg.SlotFunction.String(),
+			IdempotencyBytes: n.cfg.IdempotencyBytes / uint64(n.cfg.ShardCount),
+		},
+		Network: membership.NewNetwork(peer.Identity{Cluster: n.cfg.Cluster, Node: n.cfg.Node}, n.security,
+			n.cfg.Network.Dial),
+		Logger:   n.cfg.Logger,
+		MissedBy: n.missedBy,
+		Capacity: n.capacity.bytes(),
 	})
 	return err
 }
@@ -98,7 +113,8 @@ func (n *Node) warnWithoutJoin(ctx context.Context) {
 	for len(n.cfg.Join) == 0 {
 		table, changed := n.router.Directory().Table()
 		if len(table.Nodes) > 1 {
-			n.cfg.Logger.Warn("this node has peers but runs without --join, so it creates a second cluster if it loses its data: start it with their peer addresses in --join")
+			n.cfg.Logger.Warn("this node has peers but runs without --join, so it creates a second cluster if it " +
+				"loses its data: start it with their peer addresses in --join")
 			return
 		}
 		select {

@@ -19,7 +19,9 @@ func withLabel(g prometheus.Gatherer, name, value string) prometheus.Gatherer {
 					continue
 				}
 				metric.Label = append(metric.Label, &dto.LabelPair{Name: &name, Value: &value})
-				slices.SortFunc(metric.Label, func(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) })
+				slices.SortFunc(metric.Label, func(a, b *dto.LabelPair) int {
+					return strings.Compare(a.GetName(), b.GetName())
+				})
 			}
 		}
 		return families, err

@@ -13,14 +13,22 @@ import (
 // their own packages.
 func TestNodeKeepsItsLimits(t *testing.T) {
 	const memory = 1 << 20 // so little that connections get minConnections
-	n := openSingle(t, Config{MaxRequestBytes: memory, MaxValueBytes: 2 * memory, Timing: Timing{ReadHeaderTimeout: time.Hour, ReadTimeout: time.Hour}})
-	for name, want := range map[string]float64{"kvorum_client_connections_limit": minConnections, "kvorum_request_bytes_limit": memory} {
+	n := openSingle(t, Config{
+		MaxRequestBytes: memory,
+		MaxValueBytes:   2 * memory,
+		Timing:          Timing{ReadHeaderTimeout: time.Hour, ReadTimeout: time.Hour},
+	})
+	for name, want := range map[string]float64{
+		"kvorum_client_connections_limit": minConnections,
+		"kvorum_request_bytes_limit":      memory,
+	} {
 		if got := n.metric(t, name); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
 	// A value for which there is memory only without the limit.
-	if status, text := n.ask(t, http.MethodPut, "/v1/kv/k", strings.Repeat("x", memory+memory/2)); status != http.StatusRequestEntityTooLarge || !strings.Contains(text, "--max-request-bytes") {
+	status, text := n.ask(t, http.MethodPut, "/v1/kv/k", strings.Repeat("x", memory+memory/2))
+	if status != http.StatusRequestEntityTooLarge || !strings.Contains(text, "--max-request-bytes") {
 		t.Errorf("a value larger than the memory for requests: %d %s", status, text)
 	}
 	// More connections than places: the one that has waited longest makes space.

@@ -38,7 +38,8 @@ func testFirstNodeThatLostItsDiskJoinsAgain(t *testing.T) {
 	c.Node("n3").Stop()
 	c.Node("n1").Start()
 	c.use("n1")
-	if _, err := c.client.Put(t.Context(), "lock", []byte("second")); !errors.Is(err, client.ErrNotApplied) || !strings.Contains(err.Error(), "kvorum cluster init") {
+	_, err := c.client.Put(t.Context(), "lock", []byte("second"))
+	if !errors.Is(err, client.ErrNotApplied) || !strings.Contains(err.Error(), "kvorum cluster init") {
 		t.Fatalf("a write at the wiped node: %v", err)
 	}
 	c.Node("n2").Start()
@@ -104,7 +105,8 @@ func TestNoReplicaIsPreparedWithoutMembers(t *testing.T) {
 		runtime.Gosched()
 	}
 	parent := wire.Shard(1)
-	if id, err := n.AddReplica(wire.NewReplica{Shard: 2, Parent: &parent}); err == nil || !strings.Contains(err.Error(), "not caught up") {
+	id, err := n.AddReplica(wire.NewReplica{Shard: 2, Parent: &parent})
+	if err == nil || !strings.Contains(err.Error(), "not caught up") {
 		t.Errorf("prepared replica %q, %v", id, err)
 	}
 	if _, has := n.Member().Replica(2); has {
@@ -138,7 +140,8 @@ func TestCopyOfRunningNodeIsRefused(t *testing.T) {
 		c.must(err)
 		c.must(os.WriteFile(filepath.Join(copied.Config.DataDir, "node.json"), record, 0o600))
 		copied.Start()
-		if err := copied.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "this data directory is a copy") {
+		if err := copied.Wait(t.Context()); err == nil ||
+			!strings.Contains(err.Error(), "this data directory is a copy") {
 			t.Errorf("the copy ended with %v", err)
 		}
 	})
@@ -153,7 +156,8 @@ func TestPlanCountsShardsWithoutLeader(t *testing.T) {
 		c.Node("n2").Stop()
 		c.Node("n3").Stop()
 		c.eventually("a plan without leaders that has all replicas", func(plan wire.PlacementPlan) bool {
-			return len(plan.Shards) == 2 && len(plan.Blocked) >= 2 && len(plan.Nodes) == 3 && plan.Nodes[0].Leads == 0 && plan.Nodes[0].Replicas == 2 && plan.Nodes[1].Replicas == 2
+			return len(plan.Shards) == 2 && len(plan.Blocked) >= 2 && len(plan.Nodes) == 3 &&
+				plan.Nodes[0].Leads == 0 && plan.Nodes[0].Replicas == 2 && plan.Nodes[1].Replicas == 2
 		})
 	})
 }
@@ -168,7 +172,9 @@ func TestReplicaIsNotDeletedWithoutMajority(t *testing.T) {
 		c.Node("n3").Stop()
 		n := c.Node("n1")
 		for _, made := range n.Member().Replicas() {
-			node.WaitUntil(t, "the loss of the leader", func() bool { return !n.Replicas().Get(made.Shard).Controller().IsMember() })
+			node.WaitUntil(t, "the loss of the leader", func() bool {
+				return !n.Replicas().Get(made.Shard).Controller().IsMember()
+			})
 			if n.WasRemoved(t.Context(), made) {
 				t.Errorf("the replica of shard %d counts as removed", made.Shard)
 			}

@@ -33,15 +33,22 @@ func (h managerHost) Waiting() string {
 
 func (h managerHost) Describe(table wire.Table, self *wire.Node) wire.NodeReport {
 	report := wire.NodeReport{
-		Name: h.cfg.Node, Disk: h.Disk(), Version: h.cfg.Version, TableVersion: table.Version,
-		Quota: h.cfg.MemoryQuota, Capacity: h.capacity.bytes(), DiskState: h.disk.State().String(), StaleJoin: h.staleJoin(table),
+		Name:         h.cfg.Node,
+		Disk:         h.Disk(),
+		Version:      h.cfg.Version,
+		TableVersion: table.Version,
+		Quota:        h.cfg.MemoryQuota,
+		Capacity:     h.capacity.bytes(),
+		DiskState:    h.disk.State().String(),
+		StaleJoin:    h.staleJoin(table),
 		// Joined must be evaluated before Has. The manager treats a replica that is missing from a
 		// joined node as lost, so Has must not date from before the node joined.
-		Joined: h.Waiting() == "", Has: h.replicas.has(),
+		Joined: h.Waiting() == "",
+		Has:    h.replicas.has(),
 	}
 	if self != nil {
 		report.PeerAddress, report.APIAddress = self.PeerAddress, self.APIAddress
-		report.LacksJoin = len(h.cfg.Join) == 0 || len(h.cfg.Join) == 1 && h.cfg.Join[0] == self.PeerAddress
+		report.LacksJoin = len(h.cfg.Join) == 0 || (len(h.cfg.Join) == 1 && h.cfg.Join[0] == self.PeerAddress)
 	}
 	return report
 }
@@ -56,7 +63,9 @@ func (h managerHost) staleJoin(table wire.Table) (stale []string) {
 	}
 	members := slices.Concat(slices.Collect(maps.Values(table.Shards))...)
 	for _, first := range plan.Nodes {
-		isNode := slices.ContainsFunc(table.Nodes, func(o wire.Node) bool { return o.Name == first.Name || o.PeerAddress == first.PeerAddress })
+		isNode := slices.ContainsFunc(table.Nodes, func(o wire.Node) bool {
+			return o.Name == first.Name || o.PeerAddress == first.PeerAddress
+		})
 		isMember := slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == first.Name })
 		if !isNode && !isMember && slices.Contains(h.cfg.Join, first.PeerAddress) {
 			stale = append(stale, first.PeerAddress)

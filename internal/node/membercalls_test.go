@@ -27,10 +27,19 @@ import (
 type memberCall struct{ method, path, body string }
 
 var callValues = map[byte][]string{
-	'#': {"0", "1", "2", "3", "4", "5", "9", "16", "36", "38", "39", "40", "48", "255", "256", "1099511627776", "4294967295", "18446744073709551615", "-1"},
-	'$': {"", "n1", "n2", "n1~1", "a", "b", "00", "..", "127.0.0.1:7080", "127.0.0.2:7080", strings.Repeat("a", 300), strings.Repeat("a", 2000)},
+	'#': {
+		"0", "1", "2", "3", "4", "5", "9", "16", "36", "38", "39", "40", "48", "255", "256", "1099511627776",
+		"4294967295", "18446744073709551615", "-1",
+	},
+	'$': {
+		"", "n1", "n2", "n1~1", "a", "b", "00", "..", "127.0.0.1:7080", "127.0.0.2:7080", strings.Repeat("a", 300),
+		strings.Repeat("a", 2000),
+	},
 	'^': {"", "Yg==", "YQ==", "YWI=", strings.Repeat("YWFh", 400)}, // in base64
-	'@': {store.WholeSlots('b').String(), store.WholeSlots('a').String(), store.WholeSlots('b', 'd').String(), "", store.AllBuckets().String(), "98:0-127"},
+	'@': {
+		store.WholeSlots('b').String(), store.WholeSlots('a').String(), store.WholeSlots('b', 'd').String(), "",
+		store.AllBuckets().String(), "98:0-127",
+	},
 	'!': {"false", "true"},
 	'%': {"\x02", "\x00", "\x01", "\x03", "\x04", "\x05", "\x06", "\x7f"}, // a number in a frame
 }
@@ -46,7 +55,11 @@ const (
 )
 
 var memberCalls = []memberCall{
-	{"POST", "/v1/shard/change-node", `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
+	{
+		"POST",
+		"/v1/shard/change-node",
+		`{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`,
+	},
 	{"POST", "/v1/shard/settings", `{"replicas":#,"leader_zone":"$"}`},
 	{"POST", "/v1/shard/plan-split", `{"Parent":#,"Places":"@"}`},
 	{"POST", "/v1/shard/advance-split", `{"NewShard":#,"State":#}`},
@@ -56,16 +69,41 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/release-part", `{"NewShard":#}`},
 	{"POST", "/v1/shard/register", `{"shard":#,"members":[` + someMember + `]}`},
 	{"POST", "/v1/shard/members", `{"change":#,"id":"$","configuration":#}`},
-	{"POST", "/v1/shard/tokens", `{"token":{"name":"$","id":"$","hash":"#0","read":["$"],"admin":!,"created":#},"revoke":!}`},
+	{
+		"POST",
+		"/v1/shard/tokens",
+		`{"token":{"name":"$","id":"$","hash":"#0","read":["$"],"admin":!,"created":#},"revoke":!}`,
+	},
 	{"POST", wire.PathNewReplica, `{"shard":#,"configuration":#,"members":[` + someMember + `,` + someMember + `]}`},
 	{"POST", wire.PathNewReplica, `{"shard":#,"parent":#}`},
-	{"POST", "/v1/node/cluster", `{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`},
+	{
+		"POST",
+		"/v1/node/cluster",
+		`{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],` +
+			`"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`,
+	},
 	{"POST", "/v1/shard/key-stream", somePut + someWrite + someGet},
 	{"POST", "/v1/shard/batch", batchHeader + someWrite + someGet},
 	{"POST", "/v1/shard/batch", batchHeader + somePut + someGet},
 	{"POST", "/v1/shard/transaction?waits", ""}, // see transactionStep
-	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Buckets: store.WholeSlots('b')}}}}))},
-	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"places":"@","after":[{"shard":#,"revision":#},{"shard":#,"revision":#}]}`},
+	{
+		"POST",
+		"/v1/shard/delete-prefix",
+		string(store.AppendEntry(nil, store.Entry{
+			Commands: []store.Command{
+				{
+					Kind:     store.CommandDeletePrefix,
+					Deletion: &store.PrefixDeletion{Prefix: "b", Buckets: store.WholeSlots('b')},
+				},
+			},
+		})),
+	},
+	{
+		"POST",
+		"/v1/shard/watch",
+		`{"keys":{"Start":"^","IsPrefix":!},"previous":!,"places":"@","after":[{"shard":#,"revision":#},` +
+			`{"shard":#,"revision":#}]}`,
+	},
 	{"POST", "/v1/shard/prepare-restore", `#`},
 	{"POST", "/v1/shard/plan-automatic-split", `{"Parent":#,"Places":"@","Epoch":#}`},
 	{"POST", "/v1/shard/hold-writes", `"$"`},
@@ -76,8 +114,17 @@ var memberCalls = []memberCall{
 	{"GET", "/v1/shard/key", someGet},
 	{"POST", "/v1/shard/hold-for-listing", `"$"`},
 	{"POST", "/v1/shard/recheck", `{"keys":{"prefix":"^","end":"^"},"since":{"index":#,"revision":#}}`},
-	{"POST", "/v1/shard/scan", `{"start":"^","end":"^","delimiter":"^","after":"^","reverse":!,"count_only":!,"limit":#,"consistency":"stale"}`},
-	{"POST", "/v1/shard/scan", `{"prefix":"^","after":"^","limit":#,"consistency":"bounded","max_stale":#,"position":!}`},
+	{
+		"POST",
+		"/v1/shard/scan",
+		`{"start":"^","end":"^","delimiter":"^","after":"^","reverse":!,"count_only":!,"limit":#,` +
+			`"consistency":"stale"}`,
+	},
+	{
+		"POST",
+		"/v1/shard/scan",
+		`{"prefix":"^","after":"^","limit":#,"consistency":"bounded","max_stale":#,"position":!}`,
+	},
 	{"GET", "/v1/shard/operations?key=$", ""},
 	{"GET", "/v1/shard/table?after=#&wait=#s", ""},
 	{"GET", "/v1/shard/leader?after=#&wait=#s", ""},
@@ -173,30 +220,47 @@ func (s *callScript) fill(template string) string {
 // transactionStep returns a log entry: raw with its checksum, or else one that the script chooses.
 func (s *callScript) transactionStep(raw string) string {
 	if raw != "" {
-		return string(binary.BigEndian.AppendUint32([]byte(raw), crc32.Checksum([]byte(raw), crc32.MakeTable(crc32.Castagnoli))))
+		return string(binary.BigEndian.AppendUint32([]byte(raw),
+			crc32.Checksum([]byte(raw), crc32.MakeTable(crc32.Castagnoli))))
 	}
 	keys := [][]byte{[]byte("a"), []byte("b"), []byte("d"), nil}
-	kind, primary, key, other := store.CommandTransact+store.CommandKind(s.next()%6), keys[s.next()%4], keys[s.next()%4], s.next()
+	kind := store.CommandTransact + store.CommandKind(s.next()%6)
+	primary := keys[s.next()%4]
+	key := keys[s.next()%4]
+	other := s.next()
 	put := store.Command{Kind: store.CommandPut, Key: key, Value: []byte("2")}
-	return string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: kind, Key: primary, Transaction: &store.Transaction{
-		ID: store.TransactionID{other % 2}, Decision: store.Decision(s.next() % 4), Then: slices.Repeat([]store.Command{put}, int(other%3)), Keys: keys[:other%5],
-		Deadline: uint64(other) << 20,
-	}}}}))
+	return string(store.AppendEntry(nil, store.Entry{
+		Commands: []store.Command{{Kind: kind, Key: primary, Transaction: &store.Transaction{
+			ID:       store.TransactionID{other % 2},
+			Decision: store.Decision(s.next() % 4),
+			Then:     slices.Repeat([]store.Command{put}, int(other%3)),
+			Keys:     keys[:other%5],
+			Deadline: uint64(other) << 20,
+		}}},
+	}))
 }
 
 // sendAsMember sends a call to the peer port of the first node, and reads the reply.
 func (c *cluster) sendAsMember(call memberCall, shard byte) {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-		conn, _, err := c.Nodes[0].PeerSecurity().Dial(ctx, peer.Identity{Cluster: c.Config.Cluster, Node: "faulty"}, peer.API, peer.Target{Address: address, Dial: c.Dial})
-		return conn, err
-	}}
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			conn, _, err := c.Nodes[0].PeerSecurity().Dial(ctx,
+				peer.Identity{Cluster: c.Config.Cluster, Node: "faulty"}, peer.API, peer.Target{
+					Address: address,
+					Dial:    c.Dial,
+				})
+			return conn, err
+		},
+	}
 	wait := time.Minute // a call that is left behind may hold a mutex, which stops virtual time
 	if call.path == "/v1/shard/watch" || strings.Contains(call.path, "wait=") {
 		wait = time.Second
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), wait)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, call.method, "http://"+c.Nodes[0].PeerAddress()+call.path, strings.NewReader(call.body))
+	request, err := http.NewRequestWithContext(ctx, call.method, "http://"+c.Nodes[0].PeerAddress()+call.path,
+		strings.NewReader(call.body))
 	c.must(err)
 	if !strings.HasPrefix(call.path, "/v1/node") {
 		request.Header.Set(wire.HeaderShard, string('0'+rune(shard)))

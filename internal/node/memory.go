@@ -72,7 +72,8 @@ func (c Config) withMemory(p MemoryPlan, nodes uint64) Config {
 	case c.IdempotencyBytes == 0:
 		c.IdempotencyBytes = min(rows/4, maxIdempotencyBytes)
 	case c.IdempotencyBytes > most:
-		c.Logger.Warn("idempotency-bytes is lowered: there is not enough memory for it", "asked", c.IdempotencyBytes, "bytes", most)
+		c.Logger.Warn("idempotency-bytes is lowered: there is not enough memory for it",
+			"asked", c.IdempotencyBytes, "bytes", most)
 		c.IdempotencyBytes = most
 	}
 	if c.MemoryQuota == 0 {

@@ -13,9 +13,10 @@ func TestMemoryPlanFits(t *testing.T) {
 		p := PlanMemory(available)
 		program := min(available/2, programMemory)
 		if sum := program + 2*p.Rows + p.Requests + p.Replication; sum > p.Heap || p.Heap > available/8*7 {
-			t.Errorf("%d MiB: program, two times the rows, requests and replication take %d MiB of a heap of %d MiB", available>>20, sum>>20, p.Heap>>20)
+			t.Errorf("%d MiB: program, two times the rows, requests and replication take %d MiB of a heap of %d MiB",
+				available>>20, sum>>20, p.Heap>>20)
 		}
-		if p.Rows < available/8 || p.Requests < available/32 && p.Requests < maxRequestPart {
+		if p.Rows < available/8 || (p.Requests < available/32 && p.Requests < maxRequestPart) {
 			t.Errorf("%d MiB: a part is too small to be of use: %+v", available>>20, p)
 		}
 	}
@@ -33,8 +34,10 @@ func TestRowsFitThePlan(t *testing.T) {
 		for _, nodes := range []uint64{1, 9} {
 			for _, asked := range []uint64{0, 1 << 20, 64 << 20, 1 << 40} {
 				c := Config{IdempotencyBytes: asked, Logger: slog.New(slog.DiscardHandler)}.withMemory(p, nodes)
-				if (c.MemoryQuota+c.IdempotencyBytes)*nodes > p.Rows || c.MemoryQuota < p.Rows/nodes/2 || c.IdempotencyBytes < min(1<<19, p.Rows/nodes/4) {
-					t.Errorf("%d MiB, %d nodes, %d bytes asked: data %d, idempotency keys %d", available>>20, nodes, asked, c.MemoryQuota, c.IdempotencyBytes)
+				if (c.MemoryQuota+c.IdempotencyBytes)*nodes > p.Rows || c.MemoryQuota < p.Rows/nodes/2 ||
+					c.IdempotencyBytes < min(1<<19, p.Rows/nodes/4) {
+					t.Errorf("%d MiB, %d nodes, %d bytes asked: data %d, idempotency keys %d",
+						available>>20, nodes, asked, c.MemoryQuota, c.IdempotencyBytes)
 				}
 				if asked == 1<<20 && c.IdempotencyBytes != asked && asked <= p.Rows/nodes/2 {
 					t.Errorf("%d bytes asked, %d given", asked, c.IdempotencyBytes)

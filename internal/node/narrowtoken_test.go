@@ -25,17 +25,27 @@ func FuzzNarrowToken(f *testing.F) {
 		f.Add(call.method, call.path, "Idempotency-Key: a", call.body)
 	}
 	for _, key := range []string{"app:1", "conf:1", "app"} {
-		f.Add("POST", "/v1/txn", "", `{"compare":[{"key":"app:9","value":"1"}],"then":[{"op":"delete","key":"app:2"}],"else":[{"op":"get","key":"`+key+`"}]}`)
-		f.Add("POST", "/v1/batch?auto=true", "", `{"op":"get","key":"`+key+`"}`+"\n"+`{"op":"expiry","key":"`+key+`","ttl_ms":1}`)
+		f.Add("POST", "/v1/txn", "", `{"compare":[{"key":"app:9","value":"1"}],"then":[{"op":"delete",`+
+			`"key":"app:2"}],"else":[{"op":"get","key":"`+key+`"}]}`)
+		f.Add("POST", "/v1/batch?auto=true", "",
+			`{"op":"get","key":"`+key+`"}`+"\n"+`{"op":"expiry","key":"`+key+`","ttl_ms":1}`)
 		f.Add("DELETE", "/v1/kv?prefix="+key, "Kvorum-Shard: 0", "")
 		f.Add("GET", "/v1/watch?previous=true&prefix="+key, "Accept: text/event-stream", "")
 	}
 	c := newCluster(f, testcluster.Options{Nodes: 1, Config: node.Config{Security: withSecrets(access.NewSecret())}})
-	token, err := c.client.CreateToken(f.Context(), "app", wire.Permissions{Write: []string{"app:"}, Read: []string{"conf:"}})
+	token, err := c.client.CreateToken(f.Context(), "app", wire.Permissions{
+		Write: []string{"app:"},
+		Read:  []string{"conf:"},
+	})
 	if err != nil {
 		f.Fatal(err)
 	}
-	for key, value := range map[string]string{"app": hiddenValue, "app;": hiddenValue, "other": hiddenValue, "conf:1": "1"} {
+	for key, value := range map[string]string{
+		"app":    hiddenValue,
+		"app;":   hiddenValue,
+		"other":  hiddenValue,
+		"conf:1": "1",
+	} {
 		eventuallyStatus(c, http.StatusOK, "PUT", "/v1/kv/"+key, value, c.token())
 	}
 	handler := c.Node("n1").Stack().API
@@ -56,7 +66,11 @@ func FuzzNarrowToken(f *testing.F) {
 		request.Header.Set("Authorization", "Bearer "+token.Secret)
 		reply := httptest.NewRecorder()
 		handler.ServeHTTP(reply, request)
-		for _, hidden := range []string{hiddenValue, base64.StdEncoding.EncodeToString([]byte(hiddenValue)), access.HashToken(token.Secret)} {
+		for _, hidden := range []string{
+			hiddenValue,
+			base64.StdEncoding.EncodeToString([]byte(hiddenValue)),
+			access.HashToken(token.Secret),
+		} {
 			if strings.Contains(reply.Body.String(), hidden) && !strings.Contains(method+path+header+body, hidden) {
 				t.Errorf("the node says %q", reply.Body)
 			}

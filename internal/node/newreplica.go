@@ -24,14 +24,21 @@ func (h *replicaHost) addReplica(wanted wire.NewReplica) (id string, err error) 
 	}
 	if has, ok := h.member.Replica(wanted.Shard); ok {
 		if !has.Joined || has.Configuration != wanted.Configuration {
-			return "", fmt.Errorf("node %s still has replica %s of shard %d: try again when it is deleted", h.cfg.Node, has.ID, wanted.Shard)
+			return "", fmt.Errorf("node %s still has replica %s of shard %d: try again when it is deleted",
+				h.cfg.Node, has.ID, wanted.Shard)
 		}
 		if h.replicas.Get(wanted.Shard) == nil { // the earlier attempt recorded the replica, but failed to open it
 			return has.ID, h.makeReplica(has, nil)
 		}
 		return has.ID, nil
 	}
-	made := membership.Replica{Shard: wanted.Shard, ID: kv.NewReplicaID(h.cfg.Node), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
+	made := membership.Replica{
+		Shard:         wanted.Shard,
+		ID:            kv.NewReplicaID(h.cfg.Node),
+		Members:       wanted.Members,
+		Joined:        true,
+		Configuration: wanted.Configuration,
+	}
 	if err := h.makeReplica(made, nil); err != nil {
 		return "", err
 	}

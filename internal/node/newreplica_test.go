@@ -49,7 +49,11 @@ func TestDirectoryOfUnknownReplicaIsReplaced(t *testing.T) {
 	if err := controller.MakeDirectory(left); err != nil {
 		t.Fatal(err)
 	}
-	if id, err := n.host.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err != nil || id == left.ID {
+	if id, err := n.host.addReplica(wire.NewReplica{
+		Shard:         7,
+		Configuration: 5,
+		Members:       []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}},
+	}); err != nil || id == left.ID {
 		t.Errorf("replica %s and %v", id, err)
 	}
 }
@@ -82,7 +86,10 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	other := wire.Node{Name: "b", Disk: "disk of b", PeerAddress: "127.0.0.1:1", APIAddress: "127.0.0.1:2"}
 	registering, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); _ = n.stack.manager.Registrar.NodeLoop(registering, other) }()
+	go func() {
+		defer close(ended)
+		_ = n.stack.manager.Registrar.NodeLoop(registering, other)
+	}()
 	for known := false; !known; _, known = n.router.Directory().Member("b") {
 		runtime.Gosched()
 	}
@@ -110,7 +117,9 @@ func TestDirectoryIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 		memnet.Run(t, name, func(t *testing.T) {
 			n := openAlone(t, Config{Network: new(memnet.Network)})
 			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
-			waitUntil(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
+			waitUntil(t, "an obstacle for the record", func() bool {
+				return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil
+			})
 			waitUntil(t, "the directory", func() bool {
 				if _, err := n.host.addReplica(wanted); err == nil {
 					t.Fatal("the replica was made without a record")
@@ -150,7 +159,13 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
 	record := func(t *testing.T) (*Node, string) {
 		n := openAlone(t, Config{})
-		made := membership.Replica{Shard: wanted.Shard, ID: kv.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
+		made := membership.Replica{
+			Shard:         wanted.Shard,
+			ID:            kv.NewReplicaID("a"),
+			Members:       wanted.Members,
+			Joined:        true,
+			Configuration: wanted.Configuration,
+		}
 		cfg, err := n.host.replicaConfig(made)
 		if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
 			t.Fatal(err)
@@ -188,7 +203,9 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var log logText
 		n := openAlone(t, Config{Network: new(memnet.Network), Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		waitUntil(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
+		waitUntil(t, "the first slot table", func() bool {
+			return n.member.Table() != nil && len(n.member.Table().Nodes) > 0
+		})
 		obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 		waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
 		table, _ := n.router.Directory().Table()
@@ -206,10 +223,16 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 // directory.
 func TestDirectoryStaysWhileTheRecordCannotBeWritten(t *testing.T) {
 	n := openAlone(t, Config{})
-	waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
+	waitUntil(t, "an obstacle for the record", func() bool {
+		return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil
+	})
 	var identities []string
 	for range 2 {
-		if _, err := n.host.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err == nil {
+		if _, err := n.host.addReplica(wire.NewReplica{
+			Shard:         7,
+			Configuration: 5,
+			Members:       []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}},
+		}); err == nil {
 			t.Fatal("the replica was made without a record")
 		}
 		identity, err := os.ReadFile(filepath.Join(n.host.dirs.path(7), raftstore.IdentityFile))

@@ -57,11 +57,14 @@ func TestAddressGoesToAnotherCluster(t *testing.T) {
 		c.setOwner("second")
 
 		for _, method := range []string{"GET", "PUT"} {
-			if reply := askRouter(method); reply.Code != http.StatusServiceUnavailable || method == "GET" && !strings.Contains(reply.Body.String(), "start the router again") {
+			reply := askRouter(method)
+			if reply.Code != http.StatusServiceUnavailable ||
+				(method == "GET" && !strings.Contains(reply.Body.String(), "start the router again")) {
 				t.Errorf("%s at the router: %d %s", method, reply.Code, reply.Body)
 			}
 		}
-		if _, err := old.Put(t.Context(), "owner", nil); !errors.Is(err, client.ErrWrongCluster) || !errors.Is(err, client.ErrNotApplied) {
+		_, err := old.Put(t.Context(), "owner", nil)
+		if !errors.Is(err, client.ErrWrongCluster) || !errors.Is(err, client.ErrNotApplied) {
 			t.Errorf("a write of the old client: %v", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -81,10 +84,12 @@ func TestOneOfSeveralAddressesLeadsToAnotherCluster(t *testing.T) {
 		c := newCluster(t, testcluster.Options{Nodes: 3, Network: on}).setOwner("own")
 		other := newCluster(t, testcluster.Options{Nodes: 1, Network: on}).setOwner("other")
 		c.replicasOn("n3", 2)
-		if reply := c.startRouter(other.Config.Join[0], c.Config.Join[1], c.Config.Join[2])("GET"); reply.Body.String() != "own" {
+		reply := c.startRouter(other.Config.Join[0], c.Config.Join[1], c.Config.Join[2])("GET")
+		if reply.Body.String() != "own" {
 			t.Errorf("a router with one wrong seed of three reads %s", reply.Body)
 		}
-		if reply := c.startRouter(other.Config.Join[0], c.Config.Join[1])("GET"); reply.Code != http.StatusServiceUnavailable {
+		if reply := c.startRouter(other.Config.Join[0],
+			c.Config.Join[1])("GET"); reply.Code != http.StatusServiceUnavailable {
 			t.Errorf("a router with one wrong seed of two reads %s", reply.Body)
 		}
 		kv := c.Connect(client.Config{}, c.Node("n1"), other.Node("n1"), c.Node("n2"))
@@ -117,7 +122,8 @@ func TestNodeWithPeersNeedsJoin(t *testing.T) {
 		c.Add().Start()
 		c.awaitStoredTable()
 		time.Sleep(5 * time.Second) // findings are shared for a moment
-		if first, second := c.finding("missing-join/n1"), c.finding("missing-join/n2"); first == "" || second != "" || len(warned) == 0 {
+		first, second := c.finding("missing-join/n1"), c.finding("missing-join/n2")
+		if first == "" || second != "" || len(warned) == 0 {
 			t.Errorf("n1: %q, n2: %q, %d warnings", first, second, len(warned))
 		}
 	})

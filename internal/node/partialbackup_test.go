@@ -28,7 +28,12 @@ func TestPartialBackupSavesTheShardsThatAnswer(t *testing.T) {
 			_, err := kv.Put(t.Context(), key, []byte("v"))
 			c.must(err)
 		}
-		c.must(kv.RestoreToken(t.Context(), wire.Token{Name: "app", ID: "abcdefghij", Hash: access.HashToken("x"), Permissions: wire.Permissions{Admin: true}}))
+		c.must(kv.RestoreToken(t.Context(), wire.Token{
+			Name:        "app",
+			ID:          "abcdefghij",
+			Hash:        access.HashToken("x"),
+			Permissions: wire.Permissions{Admin: true},
+		}))
 		c.must(kv.PartialBackup(t.Context(), wantBackup("keys [a b c], 1 token, missing [], transactions []")))
 
 		var left []*testcluster.Node
@@ -41,13 +46,21 @@ func TestPartialBackupSavesTheShardsThatAnswer(t *testing.T) {
 		}
 		for _, n := range left {
 			if n.Replicas().Get(1) != nil && n.Replicas().Get(1).Controller().Leading() {
-				lock := &store.Transaction{ID: store.TransactionID{1}, Then: []store.Command{{Kind: store.CommandDelete, Key: []byte("a")}}}
-				_, err := n.Replicas().Get(1).Controller().Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte("b"), Transaction: lock})
+				lock := &store.Transaction{
+					ID:   store.TransactionID{1},
+					Then: []store.Command{{Kind: store.CommandDelete, Key: []byte("a")}},
+				}
+				_, err := n.Replicas().Get(1).Controller().Propose(t.Context(), store.Command{
+					Kind:        store.CommandPrepare,
+					Key:         []byte("b"),
+					Transaction: lock,
+				})
 				c.must(err)
 			}
 		}
 		for _, n := range left {
-			c.must(c.Connect(client.Config{}, n).PartialBackup(t.Context(), wantBackup("keys [a c], 1 token, missing [0], transactions [[b a]]")))
+			c.must(c.Connect(client.Config{}, n).PartialBackup(t.Context(),
+				wantBackup("keys [a c], 1 token, missing [0], transactions [[b a]]")))
 		}
 		if kv.Backup(t.Context(), func(io.Reader) error { return nil }) == nil {
 			t.Error("an ordinary backup begins without shard 0")
@@ -70,7 +83,9 @@ func wantBackup(want string) func(io.Reader) error {
 		}
 		slices.Sort(keys)
 		loss := r.Header.Loss
-		if got := fmt.Sprintf("keys %s, %d token, missing %d, transactions %s", keys, len(r.Header.Tokens), loss.MissingShards, loss.UncertainTransactions); got != want {
+		got := fmt.Sprintf("keys %s, %d token, missing %d, transactions %s",
+			keys, len(r.Header.Tokens), loss.MissingShards, loss.UncertainTransactions)
+		if got != want {
 			return fmt.Errorf("the backup has %s, want %s", got, want)
 		}
 		return nil
@@ -92,7 +107,12 @@ func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
 		var writing sync.WaitGroup
 		t.Cleanup(writing.Wait)
 		for i := range 3 {
-			both := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: fmt.Append(nil, i, "a")}, {Op: "put", Key: fmt.Append(nil, i, "b")}}}
+			both := wire.TransactionRequest{
+				Then: []wire.BatchOperation{
+					{Op: "put", Key: fmt.Append(nil, i, "a")},
+					{Op: "put", Key: fmt.Append(nil, i, "b")},
+				},
+			}
 			writing.Go(func() {
 				for t.Context().Err() == nil {
 					_, _ = distant.Transact(t.Context(), both)
@@ -100,6 +120,7 @@ func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
 			})
 			time.Sleep(37 * time.Millisecond) // so that one is open at all times
 		}
-		c.must(c.Connect(client.Config{}, c.Nodes[c.holders(1)[0]]).PartialBackup(t.Context(), wantBackup("keys [0a 0b 1a 1b 2a 2b], 0 token, missing [0], transactions []")))
+		c.must(c.Connect(client.Config{}, c.Nodes[c.holders(1)[0]]).PartialBackup(t.Context(),
+			wantBackup("keys [0a 0b 1a 1b 2a 2b], 0 token, missing [0], transactions []")))
 	})
 }

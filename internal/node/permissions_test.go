@@ -56,7 +56,12 @@ var permissionsTable = []struct{ method, path, body, needs string }{
 	{"POST", "/v1/txn", `{"then":[{"op":"get","key":"app:1"}]}`, readOwn},
 	{"POST", "/v1/txn", `{"compare":[{"key":"other","absent":true}],"then":[{"op":"get","key":"app:1"}]}`, readAll},
 	{"POST", "/v1/txn", `{"then":[{"op":"put","key":"app:1","value":"1"}]}`, writeOwn},
-	{"POST", "/v1/txn", `{"then":[{"op":"get","key":"app:1"}],"else":[{"op":"put","key":"other","value":"1"}]}`, writeAll},
+	{
+		"POST",
+		"/v1/txn",
+		`{"then":[{"op":"get","key":"app:1"}],"else":[{"op":"put","key":"other","value":"1"}]}`,
+		writeAll,
+	},
 	{"GET", "/v1/watch?key=app:1&from=now", "", readOwn},
 	{"HEAD", "/v1/watch?prefix=app&from=now", "", readAll},
 	{"POST", "/v1/batch", `{"op":"get","key":"app:1"}`, readOwn},
@@ -110,7 +115,10 @@ var permissionsTable = []struct{ method, path, body, needs string }{
 
 // TestPermissionsOfEachCall sends each call with each kind of token.
 func TestPermissionsOfEachCall(t *testing.T) {
-	c := newCluster(t, testcluster.Options{Nodes: 1, Config: node.Config{Security: node.Security{Secrets: []access.Secret{access.NewSecret()}, PublicHealth: true}}})
+	c := newCluster(t, testcluster.Options{
+		Nodes:  1,
+		Config: node.Config{Security: node.Security{Secrets: []access.Secret{access.NewSecret()}, PublicHealth: true}},
+	})
 	callers := map[string][]string{ // what the holder of each token has
 		"":     {nothing},
 		"ro":   {nothing, someToken, somePermission, readOwn},
@@ -121,7 +129,11 @@ func TestPermissionsOfEachCall(t *testing.T) {
 	}
 	tokens := map[string]string{}
 	for name, permissions := range map[string]wire.Permissions{
-		"ro": {Read: []string{"app:"}}, "rw": {Write: []string{"app:"}}, "roa": {Read: []string{""}}, "rwa": {Write: []string{""}}, "root": {Admin: true},
+		"ro":   {Read: []string{"app:"}},
+		"rw":   {Write: []string{"app:"}},
+		"roa":  {Read: []string{""}},
+		"rwa":  {Write: []string{""}},
+		"root": {Admin: true},
 	} {
 		created, err := c.client.CreateToken(t.Context(), name, permissions)
 		if err != nil {
@@ -132,9 +144,11 @@ func TestPermissionsOfEachCall(t *testing.T) {
 	for _, call := range permissionsTable {
 		for name, has := range callers {
 			status, body := c.call(call.method, call.path, call.body, tokens[name])
-			refused := status == http.StatusUnauthorized || strings.Contains(body, `"not-allowed"`) || call.method == http.MethodHead && status == http.StatusForbidden
+			refused := status == http.StatusUnauthorized || strings.Contains(body, `"not-allowed"`) ||
+				(call.method == http.MethodHead && status == http.StatusForbidden)
 			if refused == slices.Contains(has, call.needs) {
-				t.Errorf("%s %s %s needs %s; token %q (%v): %d %.300s", call.method, call.path, call.body, call.needs, name, has[len(has)-1], status, body)
+				t.Errorf("%s %s %s needs %s; token %q (%v): %d %.300s",
+					call.method, call.path, call.body, call.needs, name, has[len(has)-1], status, body)
 			}
 		}
 	}
@@ -145,16 +159,20 @@ func (c *cluster) call(method, path, body, token string) (int, string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), callTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+c.Node("n1").APIAddress()+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+c.Node("n1").APIAddress()+path,
+		strings.NewReader(body))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-		return c.Dial(ctx, address)
-	}}
+	transport := http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return c.Dial(ctx, address)
+		},
+	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		c.t.Fatal(err)
@@ -215,7 +233,8 @@ func TestAuditLog(t *testing.T) {
 			lines = append(lines, line)
 		}
 	}
-	if len(lines) != 2 || !strings.Contains(lines[0], `what="my app" by="the cluster's secret"`) || !strings.Contains(lines[0], "outcome=applied") ||
+	if len(lines) != 2 || !strings.Contains(lines[0], `what="my app" by="the cluster's secret"`) ||
+		!strings.Contains(lines[0], "outcome=applied") ||
 		!strings.Contains(lines[1], `by="my app"`) || !strings.Contains(lines[1], "not-allowed") {
 		t.Errorf("the log says %q", lines)
 	}
@@ -275,10 +294,22 @@ func TestPermissionsWithoutValidToken(t *testing.T) {
 		has      []string
 		public   []string // paths
 	}{
-		"none":    {node.Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
-		"metrics": {node.Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"}},
-		"read":    {node.Security{Anonymous: wire.Permissions{Read: []string{""}}}, []string{nothing, somePermission, readOwn, readAll}, nil},
-		"write":   {node.Security{Anonymous: wire.Permissions{Write: []string{""}}}, []string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll}, nil},
+		"none": {node.Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
+		"metrics": {
+			node.Security{PublicMetrics: true},
+			nil,
+			[]string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"},
+		},
+		"read": {
+			node.Security{Anonymous: wire.Permissions{Read: []string{""}}},
+			[]string{nothing, somePermission, readOwn, readAll},
+			nil,
+		},
+		"write": {
+			node.Security{Anonymous: wire.Permissions{Write: []string{""}}},
+			[]string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll},
+			nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -287,12 +318,15 @@ func TestPermissionsWithoutValidToken(t *testing.T) {
 			invalid := invalidTokens(c)
 			for _, call := range permissionsTable {
 				status, body := c.call(call.method, call.path, call.body, "")
-				refused := status == http.StatusUnauthorized || strings.Contains(body, `"`+string(wire.CodeUnauthorized)+`"`)
-				if refused == (slices.Contains(test.has, call.needs) || call.needs != someToken && slices.Contains(test.public, call.path)) {
+				refused := status == http.StatusUnauthorized ||
+					strings.Contains(body, `"`+string(wire.CodeUnauthorized)+`"`)
+				if refused == (slices.Contains(test.has, call.needs) ||
+					(call.needs != someToken && slices.Contains(test.public, call.path))) {
 					t.Errorf("%+v without a token: %d %.300s", call, status, body)
 				}
 				for kind, token := range invalid {
-					if status, body := c.call(call.method, call.path, call.body, token); status != http.StatusUnauthorized {
+					status, body := c.call(call.method, call.path, call.body, token)
+					if status != http.StatusUnauthorized {
 						t.Errorf("%+v with a %s token: %d %.300s", call, kind, status, body)
 					}
 				}

@@ -60,7 +60,9 @@ func newProtection(s Security, api net.Listener, metrics prometheus.Registerer) 
 		p.peers = p.peers.Optional()
 	}
 	if p.peers != nil && s.LogPeerKeys {
-		p.peers.LogKeys(os.Stderr) // write directly, bypassing the log's queue: a key is useless if it arrives after its traffic
+		// write directly, bypassing the log's queue: a key is useless if it arrives after its
+		// traffic
+		p.peers.LogKeys(os.Stderr)
 	}
 	return p, nil
 }
@@ -68,7 +70,9 @@ func newProtection(s Security, api net.Listener, metrics prometheus.Registerer) 
 func (p *protection) add(c *access.Certificate, flag string, metrics prometheus.Registerer) {
 	p.files = append(p.files, c)
 	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "kvorum_certificate_remaining_seconds", Help: "Time until the certificate of a flag expires.", ConstLabels: prometheus.Labels{"flag": flag},
+		Name:        "kvorum_certificate_remaining_seconds",
+		Help:        "Time until the certificate of a flag expires.",
+		ConstLabels: prometheus.Labels{"flag": flag},
 	}, func() float64 { return time.Until(c.Expires()).Seconds() }))
 }
 

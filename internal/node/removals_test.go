@@ -27,6 +27,8 @@ func TestOnlyOneOfTwoRemovalsAtOnceBegins(t *testing.T) {
 		if first, second := <-errs, <-errs; first != nil || !errors.Is(second, client.ErrConflict) {
 			t.Fatalf("the drains say %v and %v", first, second)
 		}
-		c.Nodes[0].Await("drained one node", func() bool { return len(c.Nodes[2].Replicas().All()) == 0 || len(c.Nodes[3].Replicas().All()) == 0 })
+		c.Nodes[0].Await("drained one node", func() bool {
+			return len(c.Nodes[2].Replicas().All()) == 0 || len(c.Nodes[3].Replicas().All()) == 0
+		})
 	})
 }

@@ -35,11 +35,14 @@ func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers)
 			// Also check replicas that are not open. Such a replica is waiting for its split
 			// snapshot (see reopenReplicas), which may no longer exist if the replica has been
 			// removed.
-			if r := h.replicas.Get(made.Shard); !made.Removed && (r != nil && r.Controller().IsMember() || !h.wasRemoved(ctx, members, made, unused)) {
+			r := h.replicas.Get(made.Shard)
+			if !made.Removed && ((r != nil && r.Controller().IsMember()) || !h.wasRemoved(ctx, members, made, unused)) {
 				continue
 			}
 			if err := h.drop(ctx, made); err != nil {
-				h.cfg.Logger.Error("a replica that was removed from its shard can't be deleted: the node tries it again", "shard", made.Shard, "error", err)
+				h.cfg.Logger.Error(
+					"a replica that was removed from its shard can't be deleted: the node tries it again",
+					"shard", made.Shard, "error", err)
 			}
 		}
 	}
@@ -49,10 +52,13 @@ func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers)
 // replica to be no longer needed. The replica's own view of the configuration is not enough,
 // because Raft uses a configuration before it is committed, and an uncommitted entry can be
 // overwritten.
-func (h *replicaHost) wasRemoved(ctx context.Context, members committedMembers, made membership.Replica, unused unusedReplicas) bool {
+func (h *replicaHost) wasRemoved(
+	ctx context.Context, members committedMembers, made membership.Replica, unused unusedReplicas,
+) bool {
 	committed, err := members(ctx, made.Shard)
 	if err != nil {
-		h.cfg.Logger.Debug("not known yet whether a replica was removed", "shard", made.Shard, "replica", made.ID, "error", err)
+		h.cfg.Logger.Debug("not known yet whether a replica was removed",
+			"shard", made.Shard, "replica", made.ID, "error", err)
 		return false
 	}
 	return unused.isRemoved(made, committed, time.Now())
@@ -69,7 +75,8 @@ func (u unusedReplicas) isRemoved(made membership.Replica, committed store.Confi
 		return false
 	case committed.Index > made.Configuration:
 		return true
-	case committed.Index < made.Configuration || !made.Joined: // the configuration is older than the replica, or the replica is an initial member
+	case committed.Index < made.Configuration || !made.Joined:
+		// the configuration is older than the replica, or the replica is an initial member
 		return false
 	}
 	// The replica was created for this configuration, but has not been added yet. It may never be

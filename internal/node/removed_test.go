@@ -21,8 +21,10 @@ func TestUnusedReplicasAreRemoved(t *testing.T) {
 		after     time.Duration
 		want      bool
 	}{
-		"a member":                 {store.Configuration{Index: 7, Voters: []string{"n1", "n4~a"}}, time.Hour, false},
-		"a learner":                {store.Configuration{Index: 7, Voters: []string{"n1"}, Learners: []string{"n4~a"}}, time.Hour, false},
+		"a member": {store.Configuration{Index: 7, Voters: []string{"n1", "n4~a"}}, time.Hour, false},
+		"a learner": {
+			store.Configuration{Index: 7, Voters: []string{"n1"}, Learners: []string{"n4~a"}}, time.Hour, false,
+		},
 		"the members have changed": {store.Configuration{Index: 8, Voters: []string{"n1"}}, 0, true},
 		"not added yet":            {store.Configuration{Index: 7, Voters: []string{"n1"}}, time.Second, false},
 		"never added":              {store.Configuration{Index: 7, Voters: []string{"n1"}}, time.Minute, true},
@@ -78,7 +80,9 @@ func TestReplicaThatFailsToCloseLeavesNoMetrics(t *testing.T) {
 		if _, err := n.host.addReplica(wanted); err != nil {
 			t.Fatal(err)
 		}
-		waitUntil(t, "the start of Raft", func() bool { return n.replicas.Get(wanted.Shard).Controller().Status().Role != "stopped" })
+		waitUntil(t, "the start of Raft", func() bool {
+			return n.replicas.Get(wanted.Shard).Controller().Status().Role != "stopped"
+		})
 		made, _ := n.member.Replica(wanted.Shard)
 		failed = n.host.drop(ended, made) != nil
 	}

@@ -136,7 +136,8 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 		}
 		return h.openReplica(cfg)
 	}
-	if h.dirs.hasUnrecorded.Load() { // the record on disk may list the directory that is deleted below; see deleteAfterFailure
+	// the record on disk may list the directory that is deleted below; see deleteAfterFailure
+	if h.dirs.hasUnrecorded.Load() {
 		if err := h.member.Rewrite(); err != nil {
 			return err
 		}
@@ -154,7 +155,9 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 
 func (h *replicaHost) checkDirectory(shard wire.Shard) error {
 	if path := h.dirs.path(shard); !raftstore.HasIdentity(path) {
-		return fmt.Errorf("this node has a replica of shard %d, but %s is gone: put the original back (never an older copy), or %s", shard, path, raftstore.DamageAdvice)
+		return fmt.Errorf(
+			"this node has a replica of shard %d, but %s is gone: put the original back (never an older copy), or %s",
+			shard, path, raftstore.DamageAdvice)
 	}
 	return nil
 }
@@ -171,8 +174,12 @@ func (h *replicaHost) replicaConfig(made membership.Replica) (controller.Config,
 	plan, _ := h.member.Plan()
 	function, err := store.ParseSlotFunction(plan.SlotFunction)
 	cfg := h.shared
-	cfg.Shard, cfg.ID, cfg.Members, cfg.Joins, cfg.DataDir = made.Shard, made.ID, made.Members, made.Joined, h.dirs.path(made.Shard)
-	cfg.ClusterID, cfg.ShardCount, cfg.SlotFunction, cfg.IdempotencyBytes = plan.ID, plan.ShardCount, function, plan.IdempotencyBytes
+	cfg.Shard, cfg.ID, cfg.Members, cfg.Joins, cfg.DataDir = made.Shard, made.ID, made.Members, made.Joined,
+		h.dirs.path(made.Shard)
+	cfg.ClusterID = plan.ID
+	cfg.ShardCount = plan.ShardCount
+	cfg.SlotFunction = function
+	cfg.IdempotencyBytes = plan.IdempotencyBytes
 	cfg.Disks, cfg.FirstSettings = plan.Disks(), plan.FirstSettings()
 	cfg.Disks[h.cfg.Node] = h.member.Disk()
 	cfg.MemoryElsewhere = func() uint64 { return h.memoryUsed(made.Shard) }
@@ -227,7 +234,8 @@ func (h *replicaHost) handOver(ctx context.Context) {
 		}
 		transfers.Go(func() {
 			if err := c.TransferLeadership(ctx, ""); err != nil {
-				h.cfg.Logger.Warn("leadership not handed over; the other replicas will elect a leader", "shard", c.Shard(), "error", err)
+				h.cfg.Logger.Warn("leadership not handed over; the other replicas will elect a leader",
+					"shard", c.Shard(), "error", err)
 			}
 		})
 	}

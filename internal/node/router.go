@@ -59,11 +59,26 @@ type Router struct {
 
 // OpenRouter starts a router. The nodes need not be up yet.
 func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
-	limits := Config{Listen: cfg.Listen, Zone: cfg.Zone, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger, Security: cfg.Security, Network: cfg.Network}.withDefaults()
-	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
+	limits := Config{
+		Listen:          cfg.Listen,
+		Zone:            cfg.Zone,
+		AllowedHosts:    cfg.AllowedHosts,
+		MaxValueBytes:   cfg.MaxValueBytes,
+		RequestTimeout:  cfg.RequestTimeout,
+		MaxRequests:     cfg.MaxRequests,
+		MaxRequestBytes: cfg.MaxRequestBytes,
+		Timing:          cfg.Timing,
+		Logger:          cfg.Logger,
+		Security:        cfg.Security,
+		Network:         cfg.Network,
+	}.withDefaults()
+	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name),
+		checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts),
+		checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(required("--cluster", cfg.Cluster), required("--seeds", strings.Join(cfg.Seeds, ",")), limits.Timing.Validate()); err != nil {
+	if err := errors.Join(required("--cluster", cfg.Cluster), required("--seeds", strings.Join(cfg.Seeds, ",")),
+		limits.Timing.Validate()); err != nil {
 		return nil, err
 	}
 	if cfg.Name == "" {
@@ -82,7 +97,12 @@ func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	stack.Router.Seeds = cfg.Seeds
 	r := startRouter(limits, stack, front, protection)
 	if cfg.HAProxySocket != "" {
-		haproxy := proxysync.Config{Socket: proxysync.Socket(cfg.HAProxySocket), Zone: cfg.Zone, Logger: cfg.Logger, Registerer: registry}
+		haproxy := proxysync.Config{
+			Socket:     proxysync.Socket(cfg.HAProxySocket),
+			Zone:       cfg.Zone,
+			Logger:     cfg.Logger,
+			Registerer: registry,
+		}
 		r.tasks.start(proxysync.New(haproxy, r.stack.Router.Directory(), r.stack.Router.Leaders()).Run)
 	}
 	return r, nil

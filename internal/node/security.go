@@ -40,14 +40,20 @@ func ReadSecrets(path string) ([]access.Secret, error) { return access.ReadSecre
 
 // authConfig returns the access rules of the API.
 func (s *Security) authConfig() auth.Config {
-	rules := auth.Config{Anonymous: s.Anonymous, PublicHealth: s.PublicHealth, PublicMetrics: s.PublicMetrics, StrictRevocation: s.StrictRevocation}
+	rules := auth.Config{
+		Anonymous:        s.Anonymous,
+		PublicHealth:     s.PublicHealth,
+		PublicMetrics:    s.PublicMetrics,
+		StrictRevocation: s.StrictRevocation,
+	}
 	for _, secret := range s.Secrets {
 		rules.AdminTokens = append(rules.AdminTokens, secret.AdminToken())
 	}
 	return rules
 }
 
-const secretAdvice = "make a secret with 'kvorum secret new FILE', copy the file to all nodes, and start them with --secret-file FILE"
+const secretAdvice = "make a secret with 'kvorum secret new FILE', copy the file to all nodes, and start them with " +
+	"--secret-file FILE"
 
 // check returns an error if an unprotected listener is reachable from other machines. peers is nil
 // for a router.
@@ -57,10 +63,12 @@ func (s *Security) check(api, peers net.Listener) error {
 	}
 	var errs []error
 	if peers != nil && !isLoopback(peers.Addr()) && len(s.Secrets) == 0 && s.PeerCertificate == "" {
-		errs = append(errs, fmt.Errorf("--peer-listen %s: whoever reaches this address could take over the cluster; %s, or allow it with --insecure", peers.Addr(), secretAdvice))
+		errs = append(errs, fmt.Errorf("--peer-listen %s: whoever reaches this address could take over the cluster; "+
+			"%s, or allow it with --insecure", peers.Addr(), secretAdvice))
 	}
 	if !isLoopback(api.Addr()) && len(s.Secrets) == 0 {
-		errs = append(errs, fmt.Errorf("--listen %s: whoever reaches this address could read and change everything; %s, or allow it with --insecure", api.Addr(), secretAdvice))
+		errs = append(errs, fmt.Errorf("--listen %s: whoever reaches this address could read and change everything; "+
+			"%s, or allow it with --insecure", api.Addr(), secretAdvice))
 	}
 	return errors.Join(errs...)
 }

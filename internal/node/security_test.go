@@ -46,7 +46,8 @@ func TestUnprotectedAddressesAreRefused(t *testing.T) {
 	} {
 		err := test.security.check(listenerAt{address: test.api}, listenerAt{address: test.peers})
 		if (err == nil) != test.allowed {
-			t.Errorf("API %s, peers %s, %+v: got %v, want allowed %v", test.api, test.peers, test.security, err, test.allowed)
+			t.Errorf("API %s, peers %s, %+v: got %v, want allowed %v",
+				test.api, test.peers, test.security, err, test.allowed)
 		}
 	}
 }

@@ -26,14 +26,17 @@ func TestSecretIsReplacedWhileClientsWrite(t *testing.T) {
 		c := newCluster(t, withTLS(3, withSecrets(old)))
 		token := c.createToken(client.Config{Token: old.AdminToken(), TLS: trusting(t, old)})
 
-		c.whileWriting(client.Config{Token: token, TLS: trusting(t, old)}, func() { c.restartEach(withSecrets(old, next), 0, 1, 2) })
+		c.whileWriting(client.Config{Token: token, TLS: trusting(t, old)}, func() {
+			c.restartEach(withSecrets(old, next), 0, 1, 2)
+		})
 		c.whileWriting(client.Config{Token: token, TLS: trusting(t, old, next)}, func() {
 			c.restartEach(withSecrets(next, old), 0, 1, 2)
 			c.restartEach(withSecrets(next), 0, 1, 2)
 		})
 		c.whileWriting(client.Config{Token: token, TLS: trusting(t, next)}, func() {})
 
-		c.refuses(client.Config{Token: old.AdminToken(), TLS: trusting(t, next)}, peer.NewSecurity([]access.Secret{old}))
+		c.refuses(client.Config{Token: old.AdminToken(), TLS: trusting(t, next)},
+			peer.NewSecurity([]access.Secret{old}))
 	})
 }
 
@@ -45,11 +48,17 @@ func TestRunningClusterIsProtectedWhileClientsWrite(t *testing.T) {
 		c := newCluster(t, withTLS(3, node.Security{Insecure: true}))
 		var token string
 		c.whileWriting(client.Config{}, func() {
-			c.restartEach(node.Security{Secrets: []access.Secret{secret}, Insecure: true, Anonymous: wire.Permissions{Admin: true}}, 0, 1, 2)
+			c.restartEach(node.Security{
+				Secrets:   []access.Secret{secret},
+				Insecure:  true,
+				Anonymous: wire.Permissions{Admin: true},
+			}, 0, 1, 2)
 			token = c.createToken(client.Config{})
 		})
 		c.whileWriting(client.Config{}, func() { c.restartEach(withSecrets(secret), 0) }, c.Nodes[1:]...)
-		c.whileWriting(client.Config{Token: token, TLS: trusting(t, secret)}, func() { c.restartEach(withSecrets(secret), 1, 2) })
+		c.whileWriting(client.Config{Token: token, TLS: trusting(t, secret)}, func() {
+			c.restartEach(withSecrets(secret), 1, 2)
+		})
 
 		c.refuses(client.Config{TLS: trusting(t, secret)}, nil)
 	})
@@ -144,7 +153,7 @@ func (c *cluster) whileWriting(config client.Config, do func(), nodes ...*testcl
 		for {
 			for _, key := range []string{"app:a", "app:b"} {
 				got, _, err := kv.Increment(c.t.Context(), key, 1)
-				if before, known := counts[key]; err != nil || known && got != before+1 {
+				if before, known := counts[key]; err != nil || (known && got != before+1) {
 					result <- fmt.Errorf("%s after %d: got %d, %v", key, before, got, err)
 					return
 				}
@@ -170,7 +179,11 @@ func (c *cluster) refuses(config client.Config, security *peer.Security) {
 		if _, err := c.Connect(config, n).Get(c.t.Context(), "app:a"); !errors.Is(err, client.ErrNotAllowed) {
 			c.t.Errorf("a client at %s: got %v", n.Name(), err)
 		}
-		if _, _, err := security.Dial(c.t.Context(), peer.Identity{Cluster: c.Config.Cluster}, peer.API, peer.Target{Address: n.PeerAddress(), Dial: c.Dial}); err == nil {
+		_, _, err := security.Dial(c.t.Context(), peer.Identity{Cluster: c.Config.Cluster}, peer.API, peer.Target{
+			Address: n.PeerAddress(),
+			Dial:    c.Dial,
+		})
+		if err == nil {
 			c.t.Errorf("%s accepts the node", n.Name())
 		}
 	}

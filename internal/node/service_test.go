@@ -23,7 +23,9 @@ func TestServiceWorksWithoutHTTP(t *testing.T) {
 		secret := access.NewSecret()
 		c := newCluster(t, withTLS(3, withSecrets(secret)))
 		for _, r := range c.Nodes[0].Replicas().All() {
-			c.Nodes[0].Await("found a leader", func() bool { return r.Controller().Leader() != "" && r.Controller().HasCaughtUp() })
+			c.Nodes[0].Await("found a leader", func() bool {
+				return r.Controller().Leader() != "" && r.Controller().HasCaughtUp()
+			})
 		}
 		leads := func(r *replica.Replica) bool { return r.Controller().Leading() }
 		var follower *testcluster.Node

@@ -37,7 +37,8 @@ func openSingle(t *testing.T, cfg Config) *Node {
 // ask sends a request on a connection of its own.
 func (n *Node) ask(t *testing.T, method, path, body string) (status int, text string) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.APIAddress()+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.APIAddress()+path,
+		strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +113,8 @@ func TestDataDirectoryHasOneProcess(t *testing.T) {
 		if err := n.host.drop(t.Context(), made); err != nil {
 			t.Fatal(err)
 		}
-		if second, err := Open(t.Context(), n.cfg); err == nil || !strings.Contains(err.Error(), "in use by another process") {
+		second, err := Open(t.Context(), n.cfg)
+		if err == nil || !strings.Contains(err.Error(), "in use by another process") {
 			t.Errorf("opened twice: %v, %v", second != nil, err)
 		}
 	})

@@ -73,7 +73,11 @@ func (c *shapedCluster) keepWriting(writers, size int) {
 			for ctx := c.t.Context(); ctx.Err() == nil; {
 				next := time.After(time.Second / 2)
 				if leader, _ := c.leader(0); leader >= 0 {
-					_, _ = c.replica(leader, 0).Propose(ctx, store.Command{Kind: store.CommandPut, Key: []byte{0}, Value: make([]byte, size)})
+					_, _ = c.replica(leader, 0).Propose(ctx, store.Command{
+						Kind:  store.CommandPut,
+						Key:   []byte{0},
+						Value: make([]byte, size),
+					})
 				}
 				<-next
 			}
@@ -105,7 +109,11 @@ var (
 )
 
 func TestLeaderBehindSlowLinkIsReplaced(t *testing.T) {
-	for name, link := range map[string]memnet.Link{"small messages pass": {BytesPerSecond: 40_000}, "all messages wait": queuedLink, "long delay": longLink} {
+	for name, link := range map[string]memnet.Link{
+		"small messages pass": {BytesPerSecond: 40_000},
+		"all messages wait":   queuedLink,
+		"long delay":          longLink,
+	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			c := newShapedCluster(t)
 			c.keepWriting(2, 30_000)

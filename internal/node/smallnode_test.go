@@ -65,7 +65,8 @@ func TestGrowingShardLeavesASmallNode(t *testing.T) {
 		c.Nodes[3].Await("given the shard away", func() bool { return c.bytesOn(3) < 1<<19 })
 		table, err := kv.Table(t.Context())
 		c.must(err)
-		if members := table.Shards[shard]; len(members) != 3 || slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == "n4" }) {
+		members := table.Shards[shard]
+		if len(members) != 3 || slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == "n4" }) {
 			t.Errorf("the shard is on %+v", members)
 		}
 	})

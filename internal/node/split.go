@@ -46,7 +46,8 @@ func (h *replicaHost) splitLoop(ctx context.Context) {
 		for _, parent := range h.replicas.All() {
 			for _, snapshot := range parent.Controller().View().SplitSnapshots() {
 				if err := h.makeSplitReplica(parent.Controller(), snapshot); err != nil {
-					h.cfg.Logger.Error("the replica of a new shard can't be made: trying again", "shard", snapshot.NewShard, "error", err)
+					h.cfg.Logger.Error("the replica of a new shard can't be made: trying again",
+						"shard", snapshot.NewShard, "error", err)
 					again = time.After(splitRetry)
 				}
 			}
@@ -78,7 +79,8 @@ func (h *replicaHost) makeSplitReplica(parent *controller.Controller, snapshot *
 	if err := h.makeReplica(splitReplica(parent, shard, snapshot.Members), &firstState{snapshot, since}); err != nil {
 		return err
 	}
-	h.cfg.Logger.Info("made a replica of a new shard", "shard", shard, "parent", parent.Shard(), "index", snapshot.Index)
+	h.cfg.Logger.Info("made a replica of a new shard",
+		"shard", shard, "parent", parent.Shard(), "index", snapshot.Index)
 	if parent.Leading() {
 		h.leadFirst(shard)
 	}
@@ -121,7 +123,8 @@ func (h *replicaHost) prepareSplit(shard, parentShard wire.Shard) (id string, er
 	parent := r.Controller()
 	members := parent.View().Configuration().Voters
 	if !slices.Contains(members, parent.ID()) { // it has just started, or is a learner
-		return "", fmt.Errorf("the replica of shard %d on node %s has not caught up: try again", parentShard, h.cfg.Node)
+		return "", fmt.Errorf("the replica of shard %d on node %s has not caught up: try again",
+			parentShard, h.cfg.Node)
 	}
 	made := splitReplica(parent, shard, members)
 	recorded, has := h.member.Replica(shard)
@@ -138,7 +141,8 @@ func (h *replicaHost) prepareSplit(shard, parentShard wire.Shard) (id string, er
 	if err != nil {
 		return "", err
 	}
-	return made.ID, controller.Prepare(cfg) // also for a recorded replica, because an earlier attempt may have failed at this step
+	// also for a recorded replica, because an earlier attempt may have failed at this step
+	return made.ID, controller.Prepare(cfg)
 }
 
 // firstSnapshotDelay is the time between the start of a new shard and its first snapshot.
@@ -182,7 +186,8 @@ func (s *firstSnapshots) take(c *controller.Controller) {
 		case <-time.After(pause):
 		}
 	}
-	if err := s.member.SetIndependent(c.Shard(), c.ID()); err != nil { // not fatal, because reopenReplicas records it at the next start
+	// not fatal, because reopenReplicas records it at the next start
+	if err := s.member.SetIndependent(c.Shard(), c.ID()); err != nil {
 		s.log.Warn("the record of the node could not be written", "error", err)
 	}
 }

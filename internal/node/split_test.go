@@ -21,10 +21,19 @@ func partOf(t *testing.T, replica string, newShard wire.Shard) *store.SplitSnaps
 	m := store.New()
 	m.Configure(1, 1, []string{replica}, nil)
 	for i, c := range []store.Command{
-		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "single", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}},
+		{
+			Kind: store.CommandInit,
+			Identity: &store.Identity{
+				Cluster:          "single",
+				ShardCount:       1,
+				SlotFunction:     store.LastByte,
+				IdempotencyBytes: 1 << 20,
+			},
+		},
 		{Kind: store.CommandSplit, Split: &store.Split{NewShard: newShard, Buckets: store.WholeSlots('a'), Epoch: 2}},
 	} {
-		if _, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})); err != nil {
+		_, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}}))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -77,7 +86,8 @@ func TestReplicaThatWaitsForASplitIsCheckedAtTheStart(t *testing.T) {
 			_, err := n.host.addReplica(wire.NewReplica{Shard: 7, Parent: new(wire.Shard)})
 			return err == nil
 		})
-		if err := errors.Join(n.host.openAll(), os.Truncate(filepath.Join(n.host.dirs.path(7), file), 100)); err != nil {
+		err := errors.Join(n.host.openAll(), os.Truncate(filepath.Join(n.host.dirs.path(7), file), 100))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := n.host.openAll(); err == nil || !strings.Contains(err.Error(), raftstore.DamageAdvice) {
@@ -138,7 +148,8 @@ func TestReplicaThatAnEarlierParentPreparedIsReplaced(t *testing.T) {
 		t.Errorf("the node has replica %q", made.ID)
 	}
 	// The node may have asked about the earlier one before, and get the answer only now.
-	if err := n.host.drop(t.Context(), membership.Replica{Shard: 7, ID: "a~earlier"}); err != nil || n.replicas.Get(7) == nil {
+	err := n.host.drop(t.Context(), membership.Replica{Shard: 7, ID: "a~earlier"})
+	if err != nil || n.replicas.Get(7) == nil {
 		t.Errorf("the new replica was closed in place of the earlier one: %v", err)
 	}
 }

@@ -70,18 +70,33 @@ func NewStack(cfg StackConfig) *Stack {
 	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), logger)
 	s.Service = s.auth.Wrap(s.Router)
 	s.manager = manager.New(manager.Config{
-		Directory: s.Router.Directory(), Shards: s.Router.Shards(), Leaders: s.Router.Leaders(),
-		Host: cfg.host, Node: routing.Node, NotReady: health.ofServer, History: s.history.Samples, Splits: cfg.splits, Logger: logger,
-		RequestTimeout: routing.RequestTimeout, LeaderWait: routing.LeaderWait, ReplaceAfter: cmp.Or(cfg.replaceAfter, DefaultReplaceAfter),
+		Directory:      s.Router.Directory(),
+		Shards:         s.Router.Shards(),
+		Leaders:        s.Router.Leaders(),
+		Host:           cfg.host,
+		Node:           routing.Node,
+		NotReady:       health.ofServer,
+		History:        s.history.Samples,
+		Splits:         cfg.splits,
+		Logger:         logger,
+		RequestTimeout: routing.RequestTimeout,
+		LeaderWait:     routing.LeaderWait,
+		ReplaceAfter:   cmp.Or(cfg.replaceAfter, DefaultReplaceAfter),
 	})
 	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.manager.Status.Shard
 
 	api := cfg.API
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
-	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
+	api.Backup = &backup.Coordinator{
+		Shards:         s.Router.Shards(),
+		Directory:      s.Router.Directory(),
+		RequestTimeout: routing.RequestTimeout,
+		ReadAttempt:    routing.ReadAttempt,
+	}
 	api.Manager, api.Observe = s.manager, s.history.Observe
 	api.Node = routing.Node
-	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, maxValueBytes, maxRequests(api.MaxRequests)
+	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, maxValueBytes,
+		maxRequests(api.MaxRequests)
 	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, logger
 	if api.Gatherer == nil {
 		api.Gatherer, _ = api.Registerer.(prometheus.Gatherer)
@@ -121,7 +136,12 @@ func (c Config) stackConfig(self peer.Identity, registry *prometheus.Registry, t
 		Peers:  rpc.ClientConfig{Self: self, Security: tls.peers, Dial: c.Network.Dial},
 		Logger: c.Logger,
 		Auth:   c.Security.authConfig(),
-		API:    httpapi.Config{MaxValueBytes: c.MaxValueBytes, MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},
+		API: httpapi.Config{
+			MaxValueBytes: c.MaxValueBytes,
+			MaxRequests:   c.MaxRequests,
+			AllowedHosts:  c.AllowedHosts,
+			OwnHosts:      c.ownHosts(),
+		},
 		health: healthConfig{notReady: tls.notReady},
 	}
 }

@@ -26,14 +26,23 @@ func storeSnapshot(t *testing.T, directory string, index uint64, valueBytes int)
 	}
 	m := store.New()
 	_, err := m.Apply(index, 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{
-		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}},
+		{
+			Kind: store.CommandInit,
+			Identity: &store.Identity{
+				Cluster:          "test",
+				ShardCount:       1,
+				SlotFunction:     store.LastByte,
+				IdempotencyBytes: 1 << 20,
+			},
+		},
 		{Kind: store.CommandPut, Key: []byte("k"), Value: make([]byte, valueBytes)},
 	}}))
 	check(err)
 	id := fmt.Sprintf("1-%d-0", index)
 	directory = filepath.Join(directory, "snapshots", id)
 	check(os.MkdirAll(directory, 0o700))
-	check(os.WriteFile(filepath.Join(directory, "meta.json"), fmt.Appendf(nil, `{"Version":1,"ID":%q,"Index":%d,"Term":1}`, id, index), 0o600))
+	check(os.WriteFile(filepath.Join(directory, "meta.json"),
+		fmt.Appendf(nil, `{"Version":1,"ID":%q,"Index":%d,"Term":1}`, id, index), 0o600))
 	state, err := os.Create(filepath.Join(directory, "state.bin"))
 	check(err)
 	check(errors.Join(m.View().WriteSnapshot(state), state.Close()))
@@ -43,7 +52,8 @@ func storeSnapshot(t *testing.T, directory string, index uint64, valueBytes int)
 func TestDataOfTheNewestSnapshotsIsExpected(t *testing.T) {
 	data := memdir.New(t)
 	storeSnapshot(t, filepath.Join(data, "shard-0"), 9, 5000)
-	want := storeSnapshot(t, filepath.Join(data, "shard-0"), 10, 1000) + storeSnapshot(t, filepath.Join(data, "shard-3"), 1, 200)
+	want := storeSnapshot(t, filepath.Join(data, "shard-0"), 10, 1000) +
+		storeSnapshot(t, filepath.Join(data, "shard-3"), 1, 200)
 	if got := snapshotDataBytes(data); got != want || want < 1200 {
 		t.Errorf("%d bytes, want %d", got, want)
 	}
@@ -71,10 +81,14 @@ func TestCollectorWaitsOnceForTheSnapshots(t *testing.T) {
 // Each operation gets 200 MiB from the system and writes to each page: what a node with a million
 // keys must do at its start, however it reads them.
 func BenchmarkNewMemory(b *testing.B) {
-	for name, advice := range map[string]int{"page-by-page": unix.MADV_NORMAL, "in-one-call": unix.MADV_POPULATE_WRITE} {
+	for name, advice := range map[string]int{
+		"page-by-page": unix.MADV_NORMAL,
+		"in-one-call":  unix.MADV_POPULATE_WRITE,
+	} {
 		b.Run(name, func(b *testing.B) {
 			for range b.N {
-				memory, err := unix.Mmap(-1, 0, 200<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+				memory, err := unix.Mmap(-1, 0, 200<<20, unix.PROT_READ|unix.PROT_WRITE,
+					unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 				if err != nil {
 					b.Fatal(err)
 				}

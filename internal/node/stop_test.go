@@ -50,7 +50,11 @@ func (c *cluster) startWriters(n *testcluster.Node) (stop func()) {
 	var stopped atomic.Bool
 	var writers sync.WaitGroup
 	for i := range 4 {
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + n.APIAddress()}, Dial: c.Dial, Retry: client.RetryPolicy{MaxAttempts: 1}})
+		kv, err := client.New(client.Config{
+			Endpoints: []string{"http://" + n.APIAddress()},
+			Dial:      c.Dial,
+			Retry:     client.RetryPolicy{MaxAttempts: 1},
+		})
 		c.must(err)
 		writers.Go(func() {
 			defer kv.Close()

@@ -50,7 +50,9 @@ func FuzzStranger(f *testing.F) {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the node keeps the connection after its end; it said %q", reply)
 		}
-		if bytes.Contains(reply, []byte(hiddenValue)) || way == toPeerPort && bytes.Contains(reply, []byte(exposedName)) || way == asPeerCertificate && len(reply) > 0 {
+		if bytes.Contains(reply, []byte(hiddenValue)) ||
+			(way == toPeerPort && bytes.Contains(reply, []byte(exposedName))) ||
+			(way == asPeerCertificate && len(reply) > 0) {
 			t.Errorf("the node says %q", reply)
 		}
 		if text := n.errors.String(); text != "" {
@@ -72,12 +74,18 @@ func addStrangerSeeds(f *testing.F) {
 		f.Add(byte(toPlainAPI), byte(0), text.Bytes())
 	}
 	for _, header := range []string{
-		"Authorization: Bearer kvt_$ID_guess", "Authorization: Bearer kvt_cluster_00", "Authorization: Basic Omt2dF9hX2I=", "Cookie: a=b",
-		"Origin: http://localhost\r\nSec-Fetch-Site: cross-site", "Content-Type: multipart/form-data; a=b\r\nContent-Encoding: identity",
-		"If-Match: \"1\"\r\nIdempotency-Key: a\r\nX-Request-Id: a", "Expect: 100-continue",
+		"Authorization: Bearer kvt_$ID_guess",
+		"Authorization: Bearer kvt_cluster_00",
+		"Authorization: Basic Omt2dF9hX2I=",
+		"Cookie: a=b",
+		"Origin: http://localhost\r\nSec-Fetch-Site: cross-site",
+		"Content-Type: multipart/form-data; a=b\r\nContent-Encoding: identity",
+		"If-Match: \"1\"\r\nIdempotency-Key: a\r\nX-Request-Id: a",
+		"Expect: 100-continue",
 	} {
 		text := "\r\nGET /v1/kv/app:1 HTTP/1.1\r\nHost: localhost\r\n" + header + "\r\n\r\n" +
-			"PUT /v1/kv/%41?ttl=1m HTTP/1.1\r\nHost: [::1]:80\r\n" + header + "\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"
+			"PUT /v1/kv/%41?ttl=1m HTTP/1.1\r\nHost: [::1]:80\r\n" + header +
+			"\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"
 		f.Add(byte(toPlainAPI), byte(7), []byte(text))
 		f.Add(byte(toAPIInsideTLS), byte(0), []byte(text))
 	}
@@ -123,7 +131,10 @@ type exposedNode struct {
 
 func newExposedNode(f *testing.F) *exposedNode {
 	secret := access.NewSecret()
-	c := newCluster(f, testcluster.Options{Nodes: 1, Config: node.Config{Security: node.Security{Secrets: []access.Secret{secret}, PublicHealth: true}}})
+	c := newCluster(f, testcluster.Options{
+		Nodes:  1,
+		Config: node.Config{Security: node.Security{Secrets: []access.Secret{secret}, PublicHealth: true}},
+	})
 	token, err := c.client.CreateToken(f.Context(), "root", wire.Permissions{Admin: true})
 	if err != nil {
 		f.Fatal(err)
@@ -133,15 +144,24 @@ func newExposedNode(f *testing.F) *exposedNode {
 	cfg := n.EffectiveConfig()
 	cfg.Logger = slog.New(slog.NewTextHandler(&e.errors, &slog.HandlerOptions{Level: slog.LevelError}))
 	sign := access.NewAuthority(secret).Sign
-	for way, certificate := range map[int]node.CertificateFunc{toPlainAPI: nil, toAPIInsideTLS: sign, toAPIBeforeTLS: sign} {
+	for way, certificate := range map[int]node.CertificateFunc{
+		toPlainAPI:     nil,
+		toAPIInsideTLS: sign,
+		toAPIBeforeTLS: sign,
+	} {
 		e.ports[way] = newPipeListener()
 		server := node.NewServer(onlyPublicCalls(n.Stack().API, cfg.Logger), cfg, cfg.Connections, certificate)
 		go func() { _ = server.Serve(e.ports[way]) }()
 		f.Cleanup(func() { server.Close() })
 	}
-	for way, security := range map[int]*peer.Security{toPeerPort: n.PeerSecurity(), asPeerCertificate: n.PeerSecurity(), toMixedPeerPort: n.PeerSecurity().Optional()} {
+	for way, security := range map[int]*peer.Security{
+		toPeerPort:        n.PeerSecurity(),
+		asPeerCertificate: n.PeerSecurity(),
+		toMixedPeerPort:   n.PeerSecurity().Optional(),
+	} {
 		e.ports[way] = newPipeListener()
-		server := peer.Serve(e.ports[way], func() peer.Identity { return peer.Identity{Cluster: "c", Node: exposedName} }, security, cfg.Logger)
+		server := peer.Serve(e.ports[way],
+			func() peer.Identity { return peer.Identity{Cluster: "c", Node: exposedName} }, security, cfg.Logger)
 		go func() { _ = http.Serve(server.API(), http.NotFoundHandler()) }()
 		f.Cleanup(func() { server.Close() })
 	}
@@ -161,9 +181,11 @@ func eventuallyStatus(c *cluster, want int, method, path, body, token string) {
 func onlyPublicCalls(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		next.ServeHTTP(w, req)
-		public := req.Method == http.MethodOptions || req.URL.Path == "/v1/openapi.yaml" || strings.HasPrefix(req.URL.Path, "/v1/health/")
+		public := req.Method == http.MethodOptions || req.URL.Path == "/v1/openapi.yaml" ||
+			strings.HasPrefix(req.URL.Path, "/v1/health/")
 		// the files of the console, and the call that says that nobody is signed in
-		public = public || req.URL.Path == "/console" || path.Dir(req.URL.Path) == "/console" || req.URL.Path == "/console/api/sign-in" && req.Method != http.MethodPost
+		public = public || req.URL.Path == "/console" || path.Dir(req.URL.Path) == "/console" ||
+			(req.URL.Path == "/console/api/sign-in" && req.Method != http.MethodPost)
 		if !public && w.Header().Get(wire.HeaderOutcome) != string(wire.NotApplied) {
 			log.Error("a call without a token was not refused", "method", req.Method, "path", req.RequestURI)
 		}
@@ -178,7 +200,9 @@ func (e *exposedNode) send(way byte, piece int, sent []byte) ([]byte, error) {
 	conn, config := net.Conn(bare), strangerTLS()
 	if way == asPeerCertificate {
 		certificate := &tls.Certificate{Certificate: [][]byte{sent}, PrivateKey: strangerKey()}
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate, nil }
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return certificate, nil
+		}
 		sent = []byte(peerHello)
 	}
 	if way == asPeerCertificate || way == toAPIInsideTLS {
@@ -230,7 +254,10 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.closed) }); return nil }
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
 func (l *pipeListener) Addr() net.Addr { return pipeConn{}.LocalAddr() }
 
 // pipeConn has a pipe for each direction, so that one can be closed alone.
@@ -245,4 +272,7 @@ func (c pipeConn) LocalAddr() net.Addr         { return &net.TCPAddr{IP: net.IPv
 func (c pipeConn) RemoteAddr() net.Addr        { return c.LocalAddr() }
 
 // SetDeadline ignores that the other end has stopped sending, as a socket does.
-func (c pipeConn) SetDeadline(t time.Time) error { _ = c.Conn.SetDeadline(t); return nil }
+func (c pipeConn) SetDeadline(t time.Time) error {
+	_ = c.Conn.SetDeadline(t)
+	return nil
+}

@@ -26,7 +26,9 @@ func newTasks() *tasks {
 // shutdown causes.
 func (t *tasks) start(task func(context.Context) error) {
 	t.running.Go(func() {
-		if err := task(t.ctx); err != nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) && !errors.Is(err, context.Canceled) {
+		err := task(t.ctx)
+		if err != nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) &&
+			!errors.Is(err, context.Canceled) {
 			t.fail(err)
 		}
 	})

@@ -20,14 +20,24 @@ type Timing struct {
 
 // DefaultTiming is what the flags default to.
 func DefaultTiming() Timing {
-	return Timing{LeaderWait: 8 * time.Second, ReadAttempt: 3 * time.Second, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute}
+	return Timing{
+		LeaderWait:        8 * time.Second,
+		ReadAttempt:       3 * time.Second,
+		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       30 * time.Second,
+		IdleTimeout:       2 * time.Minute,
+	}
 }
 
 // withDefaults replaces zeros by the defaults.
 func (t Timing) withDefaults() Timing {
 	d := DefaultTiming()
 	for field, value := range map[*time.Duration]time.Duration{
-		&t.LeaderWait: d.LeaderWait, &t.ReadAttempt: d.ReadAttempt, &t.ReadHeaderTimeout: d.ReadHeaderTimeout, &t.ReadTimeout: d.ReadTimeout, &t.IdleTimeout: d.IdleTimeout,
+		&t.LeaderWait:        d.LeaderWait,
+		&t.ReadAttempt:       d.ReadAttempt,
+		&t.ReadHeaderTimeout: d.ReadHeaderTimeout,
+		&t.ReadTimeout:       d.ReadTimeout,
+		&t.IdleTimeout:       d.IdleTimeout,
 	} {
 		if *field == 0 {
 			*field = value

@@ -23,8 +23,10 @@ func TestTimingDefaults(t *testing.T) {
 			continue
 		}
 		want, err := time.ParseDuration(field.Tag.Get("default"))
-		if err != nil || defaults.Field(i).Interface() != want || filled.Field(i).Interface() != want || field.Tag.Get("name") == "" || field.Tag.Get("help") == "" {
-			t.Errorf("%s: DefaultTiming says %v, zero becomes %v, the tags %q (%v)", field.Name, defaults.Field(i), filled.Field(i), field.Tag, err)
+		if err != nil || defaults.Field(i).Interface() != want || filled.Field(i).Interface() != want ||
+			field.Tag.Get("name") == "" || field.Tag.Get("help") == "" {
+			t.Errorf("%s: DefaultTiming says %v, zero becomes %v, the tags %q (%v)",
+				field.Name, defaults.Field(i), filled.Field(i), field.Tag, err)
 		}
 	}
 	if err := DefaultTiming().Validate(); err != nil {
@@ -46,15 +48,37 @@ func TestTimingReachesTheNode(t *testing.T) {
 		limit            time.Duration
 		timing           Timing // only one is short, so that no other can expire first
 	}{
-		{"leader-wait", "PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv", "HTTP/1.1 503 ", DefaultTiming().LeaderWait, Timing{LeaderWait: short}},
-		{"headers", "GET /v1/health/live HTTP/1.1\r\nHost:", "", DefaultTiming().ReadHeaderTimeout, Timing{ReadHeaderTimeout: short}},
-		{"http-idle-timeout", "GET /v1/health/live HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 200 ", DefaultTiming().IdleTimeout, Timing{IdleTimeout: short}},
+		{
+			"leader-wait",
+			"PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv",
+			"HTTP/1.1 503 ",
+			DefaultTiming().LeaderWait,
+			Timing{LeaderWait: short},
+		},
+		{
+			"headers", "GET /v1/health/live HTTP/1.1\r\nHost:", "", DefaultTiming().ReadHeaderTimeout,
+			Timing{ReadHeaderTimeout: short},
+		},
+		{
+			"http-idle-timeout",
+			"GET /v1/health/live HTTP/1.1\r\nHost: x\r\n\r\n",
+			"HTTP/1.1 200 ",
+			DefaultTiming().IdleTimeout,
+			Timing{IdleTimeout: short},
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			n, err := Open(t.Context(), Config{
-				Cluster: "alone", Node: "n0", ShardCount: 1, SlotFunction: store.LastByte, DataDir: memdir.New(t), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", Tuning: devTuning(),
-				Join:   []string{"127.0.0.1:1", "127.0.0.1:2"}, // nobody is there
-				Timing: test.timing,
+				Cluster:      "alone",
+				Node:         "n0",
+				ShardCount:   1,
+				SlotFunction: store.LastByte,
+				DataDir:      memdir.New(t),
+				Listen:       "127.0.0.1:0",
+				PeerListen:   "127.0.0.1:0",
+				Tuning:       devTuning(),
+				Join:         []string{"127.0.0.1:1", "127.0.0.1:2"}, // nobody is there
+				Timing:       test.timing,
 			})
 			if err != nil {
 				t.Fatal(err)

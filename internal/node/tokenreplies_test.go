@@ -24,7 +24,8 @@ func TestRepliesHaveNoHashOfAToken(t *testing.T) {
 			{"DELETE", "/v1/tokens/app", "", `"app"`},
 		} {
 			response, body := c.send(admin, call.method, c.Nodes[0], call.path, call.body)
-			if response.StatusCode != http.StatusOK || !strings.Contains(body, call.has) || strings.Contains(body, `"hash"`) {
+			if response.StatusCode != http.StatusOK || !strings.Contains(body, call.has) ||
+				strings.Contains(body, `"hash"`) {
 				t.Errorf("%s %s: %d %s", call.method, call.path, response.StatusCode, body)
 			}
 		}
@@ -38,8 +39,10 @@ func TestRefusalAsksForAToken(t *testing.T) {
 		c := newCluster(t, withTLS(1, withSecrets(secret)))
 		want := []string{`Bearer realm="kvorum"`, `Basic realm="kvorum", charset="UTF-8"`}
 		for name, token := range map[string]string{"no token": "", "wrong token": access.NewSecret().AdminToken()} {
-			response, _ := c.send(client.Config{Token: token, TLS: trusting(t, secret)}, "GET", c.Nodes[0], "/v1/kv/k", "")
-			if got := response.Header.Values("WWW-Authenticate"); response.StatusCode != http.StatusUnauthorized || !slices.Equal(got, want) {
+			response, _ := c.send(client.Config{Token: token, TLS: trusting(t, secret)}, "GET", c.Nodes[0],
+				"/v1/kv/k", "")
+			got := response.Header.Values("WWW-Authenticate")
+			if response.StatusCode != http.StatusUnauthorized || !slices.Equal(got, want) {
 				t.Errorf("%s: %d with the challenges %q", name, response.StatusCode, got)
 			}
 		}

@@ -36,9 +36,12 @@ func (c zonedCluster) awaitShards(what string, holds func(leader wire.NodeStatus
 	c.Nodes[0].Await(what, func() bool {
 		time.Sleep(500 * time.Millisecond)
 		status, err := c.admin.ClusterStatus(c.t.Context())
-		return err == nil && len(status.Table.Splits) == 0 && !slices.ContainsFunc(status.Shards, func(s wire.ShardStatus) bool {
-			return !slices.ContainsFunc(s.Replicas, func(r wire.ReplicaStatus) bool { return r.ID == s.Leader && holds(*r.Status, status.Table) })
-		})
+		return err == nil && len(status.Table.Splits) == 0 &&
+			!slices.ContainsFunc(status.Shards, func(s wire.ShardStatus) bool {
+				return !slices.ContainsFunc(s.Replicas, func(r wire.ReplicaStatus) bool {
+					return r.ID == s.Leader && holds(*r.Status, status.Table)
+				})
+			})
 	})
 }
 
@@ -71,7 +74,10 @@ func (c zonedCluster) keepCounting() (stop func()) {
 			time.Sleep(200 * time.Millisecond)
 		}
 	}()
-	return func() { cancel(); <-done }
+	return func() {
+		cancel()
+		<-done
+	}
 }
 
 func TestNumberOfReplicasChangesWhileClientsWrite(t *testing.T) {
@@ -92,7 +98,9 @@ func TestFiveReplicasSurviveTheLossOfTheZoneOfLeaders(t *testing.T) {
 		c := newZonedCluster(t, 3, "a b c a b")
 		c.changeSettings(wire.SettingsChange{Replicas: new(uint32(5)), LeaderZone: new("b")})
 		c.awaitVoters(5)
-		c.awaitShards("moved the leaders", func(s wire.NodeStatus, table wire.Table) bool { return table.ZoneOf(s.Node) == "b" })
+		c.awaitShards("moved the leaders", func(s wire.NodeStatus, table wire.Table) bool {
+			return table.ZoneOf(s.Node) == "b"
+		})
 		c.Links.CutOff(c.Nodes[1].Host, c.Nodes[4].Host)
 		for _, key := range []string{"a", "b"} {
 			_, err := c.Connect(client.Config{}, c.Nodes[0]).Put(t.Context(), key, nil)
@@ -109,7 +117,8 @@ func (c zonedCluster) awaitReadReplicas() {
 		if slices.ContainsFunc(members.Voters, func(id string) bool { return kv.NodeOf(id) == "n4" }) {
 			c.t.Fatalf("n4 votes in shard %d", s.Shard)
 		}
-		return own != nil && len(members.Voters) == 3 && slices.Equal(members.Learners, []string{own.Controller().ID()}) && len(table.ReadReplicas[s.Shard]) == 1
+		return own != nil && len(members.Voters) == 3 &&
+			slices.Equal(members.Learners, []string{own.Controller().ID()}) && len(table.ReadReplicas[s.Shard]) == 1
 	})
 }
 
@@ -120,8 +129,11 @@ func (c zonedCluster) expectLocalReads(value string) {
 	for _, key := range []string{"a", "b", "c", "d"} {
 		_, err := far.Put(c.t.Context(), key, []byte(value))
 		c.must(err)
-		for _, option := range []client.Option{client.Consistency(wire.Linearizable), client.MaxStale(time.Second), client.Consistency(wire.Stale)} {
-			if item, err := far.Get(c.t.Context(), key, option); err != nil || string(item.Value) != value || item.Receipt.Node != "n4" {
+		for _, option := range []client.Option{
+			client.Consistency(wire.Linearizable), client.MaxStale(time.Second), client.Consistency(wire.Stale),
+		} {
+			item, err := far.Get(c.t.Context(), key, option)
+			if err != nil || string(item.Value) != value || item.Receipt.Node != "n4" {
 				c.t.Errorf("%s: %q from %s (%v)", key, item.Value, item.Receipt.Node, err)
 			}
 		}
@@ -169,18 +181,22 @@ func TestReadReplicaCountsForNoMajority(t *testing.T) {
 		c := newZonedCluster(t, 3, "a b c d~")
 		c.awaitReadReplicas()
 		c.expectLocalReads("old")
-		leader := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return n.Replicas().Get(1).Controller().Leading() })
+		leader := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool {
+			return n.Replicas().Get(1).Controller().Leading()
+		})
 		c.Links.CutOff(c.Nodes[leader].Host, c.Nodes[3].Host)
 		for _, n := range []*testcluster.Node{c.Nodes[3], c.Nodes[leader]} { // in the time of the leader's lease
 			kv := c.Connect(client.Config{Timeout: 200 * time.Millisecond}, n)
 			if _, err := kv.Get(t.Context(), "a"); err == nil {
 				t.Errorf("%s has answered a linearizable read", n.Name())
 			}
-			if item, err := kv.Get(t.Context(), "a", client.Consistency(wire.Stale)); err != nil || string(item.Value) != "old" {
+			item, err := kv.Get(t.Context(), "a", client.Consistency(wire.Stale))
+			if err != nil || string(item.Value) != "old" {
 				t.Errorf("a stale read at %s: %q (%v)", n.Name(), item.Value, err)
 			}
 		}
-		if _, err := c.Connect(client.Config{Timeout: 5 * time.Second}, c.Nodes[3]).Put(t.Context(), "a", nil); err == nil {
+		_, err := c.Connect(client.Config{Timeout: 5 * time.Second}, c.Nodes[3]).Put(t.Context(), "a", nil)
+		if err == nil {
 			t.Error("a write was acknowledged")
 		}
 	})

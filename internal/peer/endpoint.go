@@ -29,7 +29,9 @@ func newEndpoint(s *Server, self func() Identity, admit func(Kind, Identity) err
 // that has passed all other checks. To refuse the peer it should return a *Refusal; any other error
 // is turned into a refusal with the reason NotMember. Both functions are called concurrently and
 // must not block. Open fails if the shard already has an endpoint.
-func (s *Server) Open(shard wire.Shard, self func() Identity, admit func(kind Kind, from Identity) error) (*Endpoint, error) {
+func (s *Server) Open(
+	shard wire.Shard, self func() Identity, admit func(kind Kind, from Identity) error,
+) (*Endpoint, error) {
 	e := newEndpoint(s, self, admit, Raft, Control)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +78,10 @@ func (e *Endpoint) closeListeners() {
 func (s *Server) endpoint(h hello) (*Endpoint, *Refusal) {
 	node := s.api.self()
 	if h.from.Cluster != node.Cluster {
-		return nil, &Refusal{WrongCluster, fmt.Sprintf("this is %s, you are %s: check --cluster and the peer addresses of both", node, h.from)}
+		return nil, &Refusal{
+			WrongCluster,
+			fmt.Sprintf("this is %s, you are %s: check --cluster and the peer addresses of both", node, h.from),
+		}
 	}
 	switch h.kind {
 	case API:
@@ -88,7 +93,12 @@ func (s *Server) endpoint(h hello) (*Endpoint, *Refusal) {
 			return e, nil
 		}
 		s.missed.Store(&missedReplica{h.from, time.Now()})
-		return nil, &Refusal{NoReplica, fmt.Sprintf("node %q has no replica of shard %d, or not yet", node.Node, h.targetShard)}
+		return nil, &Refusal{
+			NoReplica, fmt.Sprintf("node %q has no replica of shard %d, or not yet", node.Node, h.targetShard),
+		}
 	}
-	return nil, &Refusal{BadVersion, fmt.Sprintf("node %q does not know connections of %s: run the same kvorum on both", node.Node, h.kind)}
+	return nil, &Refusal{
+		BadVersion,
+		fmt.Sprintf("node %q does not know connections of %s: run the same kvorum on both", node.Node, h.kind),
+	}
 }

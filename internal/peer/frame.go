@@ -36,7 +36,9 @@ var (
 type versionError struct{ theirs byte }
 
 func (e *versionError) Error() string {
-	return fmt.Sprintf("the other end speaks version %d of the peer protocol, this one speaks %d: run the same kvorum on both", e.theirs, version)
+	return fmt.Sprintf(
+		"the other end speaks version %d of the peer protocol, this one speaks %d: run the same kvorum on both",
+		e.theirs, version)
 }
 
 func appendFrame(dst []byte, kind byte, payload []byte) []byte {

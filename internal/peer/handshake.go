@@ -79,11 +79,16 @@ var errTooMany = errors.New("the handshake was ended because too many handshakes
 
 // check returns why the endpoint refuses a connection, or nil.
 func (e *Endpoint) check(h hello, self Identity) *Refusal {
-	if refusal := (Target{Shard: h.targetShard, Node: h.targetNode}).mismatch(h.kind, self.Cluster, self); refusal != nil {
+	if refusal := (Target{Shard: h.targetShard, Node: h.targetNode}).mismatch(h.kind, self.Cluster,
+		self); refusal != nil {
 		return refusal
 	}
 	if h.kind != API && h.from.Shard != self.Shard {
-		return &Refusal{WrongShard, fmt.Sprintf("this is %s, you are %s: replicas of different shards have nothing to say to each other", self, h.from)}
+		return &Refusal{
+			WrongShard,
+			fmt.Sprintf("this is %s, you are %s: replicas of different shards have nothing to say to each other",
+				self, h.from),
+		}
 	}
 	if refusal := self.checkCluster(h.from); refusal != nil {
 		return refusal
@@ -120,14 +125,16 @@ func (s *Server) report(conn net.Conn, from Identity, err error) {
 	remote := conn.RemoteAddr().String()
 	var refusal *Refusal
 	switch {
-	case errors.As(err, &refusal) && refusal.Reason != NoReplica: // NoReplica is normal while a replica is being created or after its removal
+	case errors.As(err, &refusal) && refusal.Reason != NoReplica:
+		// NoReplica is normal while a replica is being created or after its removal
 		if count, due := s.countFailure(refusal.Reason); due {
 			s.log.Warn("refused a peer", "count", count, "remote", remote, "node", from.Node, "cluster", from.Cluster,
 				"shard", from.Shard, "reason", refusal.Reason.String(), "detail", refusal.Detail)
 		}
 	case errors.Is(err, errTLS):
 		if count, due := s.countFailure(notOfCluster); due {
-			s.log.Warn("refused connections that do not come from a node of this cluster", "count", count, "last", remote, "error", err)
+			s.log.Warn("refused connections that do not come from a node of this cluster",
+				"count", count, "last", remote, "error", err)
 		}
 	}
 	s.log.Debug("peer handshake failed", "remote", remote, "error", err)

@@ -52,7 +52,11 @@ func (id Identity) checkCluster(other Identity) *Refusal {
 	if id.ClusterID == "" || other.ClusterID == "" || id.ClusterID == other.ClusterID {
 		return nil
 	}
-	return &Refusal{WrongCluster, fmt.Sprintf("%s and %s are of different clusters with the same name: check --join, and the peer addresses; a node that has lost its data joins again when it is started with an empty --data and --join", id, other)}
+	return &Refusal{
+		WrongCluster,
+		fmt.Sprintf("%s and %s are of different clusters with the same name: check --join, and the peer addresses; "+
+			"a node that has lost its data joins again when it is started with an empty --data and --join", id, other),
+	}
 }
 
 // uncheckedConn is a connection that was accepted before this node belonged to a cluster, so the
@@ -100,13 +104,21 @@ func (t Target) String() string {
 func (t Target) mismatch(kind Kind, cluster string, id Identity) *Refusal {
 	switch {
 	case id.Cluster != cluster:
-		return &Refusal{WrongCluster, fmt.Sprintf("%s is there, cluster %q was meant: check --cluster and the peer addresses of both", id, cluster)}
+		return &Refusal{
+			WrongCluster,
+			fmt.Sprintf("%s is there, cluster %q was meant: check --cluster and the peer addresses of both",
+				id, cluster),
+		}
 	case t.Node == "":
 		return nil
 	case id.Node != t.Node:
-		return &Refusal{WrongNode, fmt.Sprintf("%s is there, node %q was meant: check the peer addresses of both", id, t.Node)}
+		return &Refusal{
+			WrongNode, fmt.Sprintf("%s is there, node %q was meant: check the peer addresses of both", id, t.Node),
+		}
 	case kind != API && id.Shard != t.Shard:
-		return &Refusal{WrongShard, fmt.Sprintf("%s is there, shard %d was meant: run the same kvorum on both", id, t.Shard)}
+		return &Refusal{
+			WrongShard, fmt.Sprintf("%s is there, shard %d was meant: run the same kvorum on both", id, t.Shard),
+		}
 	}
 	return nil
 }

@@ -20,7 +20,10 @@ func TestConnectionEndsWhenTheNodeJoinsAnotherCluster(t *testing.T) {
 		defer s.Close()
 		for _, joined := range []string{"own", "other"} {
 			id.Store("")
-			out, _, err := (*Security)(nil).Dial(t.Context(), Identity{Cluster: "c", ClusterID: "own"}, API, Target{Address: l.Addr().String(), Dial: memory.Dial})
+			out, _, err := (*Security)(nil).Dial(t.Context(), Identity{Cluster: "c", ClusterID: "own"}, API, Target{
+				Address: l.Addr().String(),
+				Dial:    memory.Dial,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

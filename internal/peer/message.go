@@ -123,7 +123,13 @@ func (d *decoder) uint32() uint32 {
 func (d *decoder) text() string { return string(d.take(int(d.byte()))) }
 
 func (d *decoder) identity() Identity {
-	return Identity{Cluster: d.text(), Shard: wire.Shard(d.uint32()), Node: d.text(), Disk: d.text(), ClusterID: d.text()}
+	return Identity{
+		Cluster:   d.text(),
+		Shard:     wire.Shard(d.uint32()),
+		Node:      d.text(),
+		Disk:      d.text(),
+		ClusterID: d.text(),
+	}
 }
 
 // end returns an error unless the payload had all fields and nothing after them.

@@ -142,17 +142,33 @@ func TestWrongPeersAreRefused(t *testing.T) {
 		want   Reason
 		detail string
 	}{
-		"other cluster":            {with(func(id *Identity) { id.Cluster = "c2" }), Raft, to, WrongCluster, "--cluster"},
-		"seed of another one":      {with(func(id *Identity) { id.Cluster = "c2" }), API, Target{Address: to.Address}, WrongCluster, "--cluster"},
-		"shard without replica":    {with(func(id *Identity) { id.Shard = 1 }), Raft, Target{Address: to.Address, Shard: 1, Node: "s2n0"}, NoReplica, "shard 1"},
-		"address of a node":        {beta, API, Target{Address: to.Address, Shard: 2, Node: "s2n2"}, WrongNode, "peer addresses"},
-		"raft across shards":       {with(func(id *Identity) { id.Shard = 1 }), Raft, to, WrongShard, "different shards"},
-		"cluster of the same name": {with(func(id *Identity) { id.ClusterID, id.Disk = "second", "disk-new" }), Raft, to, WrongCluster, "peer addresses"},
-		"API of such a cluster":    {with(func(id *Identity) { id.Shard, id.ClusterID = 1, "second" }), API, Target{Address: to.Address}, WrongCluster, "--join"},
-		"not a member":             {with(func(id *Identity) { id.Node = "s2n9" }), Raft, to, NotMember, "was removed"},
-		"wiped disk":               {with(func(id *Identity) { id.Disk = "disk-new" }), Raft, to, DiskChanged, "under a new id"},
-		"plain error":              {beta, Control, to, NotMember, "no control today"},
-		"unknown kind":             {beta, Kind(77), to, BadVersion, "kind 77"},
+		"other cluster": {with(func(id *Identity) { id.Cluster = "c2" }), Raft, to, WrongCluster, "--cluster"},
+		"seed of another one": {
+			with(func(id *Identity) { id.Cluster = "c2" }), API, Target{Address: to.Address}, WrongCluster, "--cluster",
+		},
+		"shard without replica": {
+			with(func(id *Identity) { id.Shard = 1 }),
+			Raft,
+			Target{Address: to.Address, Shard: 1, Node: "s2n0"},
+			NoReplica,
+			"shard 1",
+		},
+		"address of a node": {
+			beta, API, Target{Address: to.Address, Shard: 2, Node: "s2n2"}, WrongNode, "peer addresses",
+		},
+		"raft across shards": {with(func(id *Identity) { id.Shard = 1 }), Raft, to, WrongShard, "different shards"},
+		"cluster of the same name": {with(func(id *Identity) {
+			id.ClusterID = "second"
+			id.Disk = "disk-new"
+		}), Raft, to, WrongCluster, "peer addresses"},
+		"API of such a cluster": {with(func(id *Identity) {
+			id.Shard = 1
+			id.ClusterID = "second"
+		}), API, Target{Address: to.Address}, WrongCluster, "--join"},
+		"not a member": {with(func(id *Identity) { id.Node = "s2n9" }), Raft, to, NotMember, "was removed"},
+		"wiped disk":   {with(func(id *Identity) { id.Disk = "disk-new" }), Raft, to, DiskChanged, "under a new id"},
+		"plain error":  {beta, Control, to, NotMember, "no control today"},
+		"unknown kind": {beta, Kind(77), to, BadVersion, "kind 77"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			conn, _, err := open.Dial(t.Context(), c.from, c.kind, c.to)
@@ -169,7 +185,9 @@ func TestWrongPeersAreRefused(t *testing.T) {
 			}
 		})
 	}
-	if n := len(s.replica.listeners[Raft].queue) + len(s.api.listeners[API].queue) + len(s.replica.listeners[Control].queue); n != 0 {
+	n := len(s.replica.listeners[Raft].queue) + len(s.api.listeners[API].queue) +
+		len(s.replica.listeners[Control].queue)
+	if n != 0 {
 		t.Errorf("%d refused connections were handed on", n)
 	}
 }
@@ -234,7 +252,7 @@ func TestDialChecksClusterID(t *testing.T) {
 		}()
 		_, err := handshake(t.Context(), here, beta, Control, Target{Shard: alpha.Shard, Node: alpha.Node})
 		var refusal *Refusal
-		if errors.As(err, &refusal) != (want != 0) || want != 0 && refusal.Reason != want {
+		if errors.As(err, &refusal) != (want != 0) || (want != 0 && refusal.Reason != want) {
 			t.Errorf("a node of cluster %q answered: %v, want %v", cluster, err, want)
 		}
 	}
@@ -244,12 +262,14 @@ func TestDialRefusesLongNames(t *testing.T) {
 	s := serve(t, nil, nil)
 	long := beta
 	long.Cluster = strings.Repeat("x", maxText+1)
-	if _, _, err := open.Dial(t.Context(), long, Raft, target(s)); err == nil || !strings.Contains(err.Error(), "255 are allowed") {
+	_, _, err := open.Dial(t.Context(), long, Raft, target(s))
+	if err == nil || !strings.Contains(err.Error(), "255 are allowed") {
 		t.Fatalf("got %v", err)
 	}
 	long.Cluster = strings.Repeat("x", maxText) // fits, and is refused by the server for what it is
 	var refusal *Refusal
-	if _, _, err := open.Dial(t.Context(), long, Raft, target(s)); !errors.As(err, &refusal) || refusal.Reason != WrongCluster {
+	if _, _, err := open.Dial(t.Context(), long, Raft, target(s)); !errors.As(err, &refusal) ||
+		refusal.Reason != WrongCluster {
 		t.Fatalf("got %v", err)
 	}
 }

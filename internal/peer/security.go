@@ -105,7 +105,8 @@ func (s *Security) IsRefusedBy(ctx context.Context, to Target) bool {
 // reads. Anyone who has these keys can decrypt the connections.
 func (s *Security) LogKeys(w io.Writer) { s.config.KeyLogWriter = w }
 
-var errOtherSecret = errors.New("the other end does not have the secret of this cluster: all nodes need the same --secret-file")
+var errOtherSecret = errors.New(
+	"the other end does not have the secret of this cluster: all nodes need the same --secret-file")
 
 func basicConfig() tls.Config {
 	return tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true}
@@ -118,7 +119,11 @@ func keyOf(secret access.Secret) ed25519.PrivateKey {
 // certificateOf wraps a key in a self-signed certificate, because TLS requires one. Peers check
 // only the key.
 func certificateOf(key ed25519.PrivateKey) tls.Certificate {
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1),
+		NotBefore:    time.Unix(0, 0),
+		NotAfter:     time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		panic(err) // cannot happen, because the template is constant

@@ -50,8 +50,12 @@ func exchangeBytes(t *testing.T, s testServer, dialer *Security) error {
 func TestSecretsChangeWhileTheClusterRuns(t *testing.T) {
 	old, fresh := access.NewSecret(), access.NewSecret()
 	steps := []*Security{
-		nil, NewSecurity([]access.Secret{old}).Optional(), NewSecurity([]access.Secret{old}),
-		NewSecurity([]access.Secret{old, fresh}), NewSecurity([]access.Secret{fresh, old}), NewSecurity([]access.Secret{fresh}),
+		nil,
+		NewSecurity([]access.Secret{old}).Optional(),
+		NewSecurity([]access.Secret{old}),
+		NewSecurity([]access.Secret{old, fresh}),
+		NewSecurity([]access.Secret{fresh, old}),
+		NewSecurity([]access.Secret{fresh}),
 	}
 	for i := range steps[1:] {
 		for _, pair := range [][2]int{{i, i + 1}, {i + 1, i}, {i, i}} {
@@ -69,7 +73,11 @@ func TestSecretsChangeWhileTheClusterRuns(t *testing.T) {
 
 func TestErrorsNameTheSecretFile(t *testing.T) {
 	own, other := NewSecurity([]access.Secret{access.NewSecret()}), NewSecurity([]access.Secret{access.NewSecret()})
-	for name, pair := range map[string][2]*Security{"no secret": {nil, own}, "another secret": {other, own}, "only this one": {own, nil}} {
+	for name, pair := range map[string][2]*Security{
+		"no secret":      {nil, own},
+		"another secret": {other, own},
+		"only this one":  {own, nil},
+	} {
 		err := exchangeBytes(t, serve(t, pair[1], nil), pair[0])
 		if err == nil || !strings.Contains(err.Error(), "--secret-file") {
 			t.Errorf("%s: got %v", name, err)
@@ -103,7 +111,13 @@ func TestStrangersLearnNothing(t *testing.T) {
 	}
 	defer bare.Close()
 	var seen tls.ConnectionState
-	conn := tls.Client(bare, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(state tls.ConnectionState) error { seen = state; return nil }})
+	conn := tls.Client(bare, &tls.Config{
+		InsecureSkipVerify: true,
+		VerifyConnection: func(state tls.ConnectionState) error {
+			seen = state
+			return nil
+		},
+	})
 	if err := conn.HandshakeContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +153,9 @@ func TestSilentStrangersKeepNoNodeOut(t *testing.T) {
 
 func TestUserCertificates(t *testing.T) {
 	ca, other := testcert.New(t, nil, time.Hour), testcert.New(t, nil, time.Hour)
-	one, two, foreign := testcert.New(t, ca, time.Hour), testcert.New(t, ca, time.Hour), testcert.New(t, other, time.Hour)
+	one := testcert.New(t, ca, time.Hour)
+	two := testcert.New(t, ca, time.Hour)
+	foreign := testcert.New(t, other, time.Hour)
 	own := func(c *testcert.Certificate, authority string) *Security {
 		loaded, err := access.LoadCertificate(c.File, c.KeyFile, authority)
 		if err != nil {

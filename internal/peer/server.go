@@ -55,7 +55,13 @@ func Serve(l net.Listener, self func() Identity, security *Security, log *slog.L
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{port: l, security: security, log: log, done: make(chan struct{}), handshakeLimit: handshakeLimit(network.OpenFiles())}
+	s := &Server{
+		port:           l,
+		security:       security,
+		log:            log,
+		done:           make(chan struct{}),
+		handshakeLimit: handshakeLimit(network.OpenFiles()),
+	}
 	s.api = newEndpoint(s, self, nil, API)
 	s.mu.replicas, s.mu.failures = map[wire.Shard]*Endpoint{}, map[Reason]failures{}
 	s.running.Add(1)
@@ -137,7 +143,8 @@ func (s *Server) accept() {
 			return
 		}
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		s.log.Warn("cannot accept peer connections at the moment", "address", s.port.Addr().String(), "error", err, "again_in", pause)
+		s.log.Warn("cannot accept peer connections at the moment",
+			"address", s.port.Addr().String(), "error", err, "again_in", pause)
 		select { // most likely out of file descriptors: they come back as connections end
 		case <-time.After(pause):
 		case <-s.done:

@@ -38,7 +38,10 @@ func (p *pipePort) Accept() (net.Conn, error) {
 	}
 }
 
-func (p *pipePort) Close() error   { p.once.Do(func() { close(p.closed) }); return nil }
+func (p *pipePort) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return nil
+}
 func (p *pipePort) Addr() net.Addr { return pipeAddr{} }
 
 // dial gives the other end of a connection that the server has accepted.
@@ -65,7 +68,11 @@ func greetAlpha(t *testing.T, conn net.Conn) error {
 }
 
 func TestSilentDialerCostsFiveSeconds(t *testing.T) {
-	for name, hi := range map[string]string{"silent": "", "half a header": "kvr", "header without payload": "kvrm\x02\x01\x00\x20"} {
+	for name, hi := range map[string]string{
+		"silent":                 "",
+		"half a header":          "kvr",
+		"header without payload": "kvrm\x02\x01\x00\x20",
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, port := servePipes(nil)

@@ -27,7 +27,8 @@ func TestOtherVersionIsRefusedWithReason(t *testing.T) {
 			t.Fatal(err)
 		}
 		a, err := decodeAnswer(payload)
-		if err != nil || a.refusal == nil || a.refusal.Reason != BadVersion || !strings.Contains(a.refusal.Detail, "version 9") {
+		if err != nil || a.refusal == nil || a.refusal.Reason != BadVersion ||
+			!strings.Contains(a.refusal.Detail, "version 9") {
 			t.Fatalf("got %+v, %v, want %v", a.refusal, err, BadVersion)
 		}
 	})

@@ -28,7 +28,12 @@ func TestEachReasonOfRefusalIsLoggedOnceInAMinute(t *testing.T) {
 				security    *Security
 				cluster, to string
 			}{{security, "other", ""}, {security, alpha.Cluster, "other"}, {open, alpha.Cluster, ""}} {
-				if _, _, err := call.security.Dial(t.Context(), Identity{Cluster: call.cluster}, API, Target{Address: l.Addr().String(), Node: call.to, Dial: memory.Dial}); err == nil {
+				_, _, err := call.security.Dial(t.Context(), Identity{Cluster: call.cluster}, API, Target{
+					Address: l.Addr().String(),
+					Node:    call.to,
+					Dial:    memory.Dial,
+				})
+				if err == nil {
 					t.Errorf("%+v was accepted", call)
 				}
 				synctest.Wait()
@@ -36,8 +41,12 @@ func TestEachReasonOfRefusalIsLoggedOnceInAMinute(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		s.Close()
-		want := []string{"count=1", "wrong cluster", "count=1", "wrong node", "count=1", "TLS", "count=6", "wrong cluster", "count=6", "wrong node", "count=6", "TLS"}
-		if got := regexp.MustCompile(`count=\d+|wrong \w+|TLS\b`).FindAllString(log.String(), -1); !slices.Equal(slices.Compact(got), want) {
+		want := []string{
+			"count=1", "wrong cluster", "count=1", "wrong node", "count=1", "TLS", "count=6", "wrong cluster",
+			"count=6", "wrong node", "count=6", "TLS",
+		}
+		got := regexp.MustCompile(`count=\d+|wrong \w+|TLS\b`).FindAllString(log.String(), -1)
+		if !slices.Equal(slices.Compact(got), want) {
 			t.Errorf("the log says:\n%s", &log)
 		}
 	})

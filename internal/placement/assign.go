@@ -47,7 +47,13 @@ func assign(items []item, zones []int, shares []int64) [][]int {
 	const sink = 0
 	g := newGraph(1 + len(zones))
 	for nodeIndex := range zones {
-		g.add(arc{from: 1 + nodeIndex, to: sink, limit: len(items), price: cost{uneven: shares[nodeIndex]}, rise: cost{uneven: shares[nodeIndex]}})
+		g.add(arc{
+			from:  1 + nodeIndex,
+			to:    sink,
+			limit: len(items),
+			price: cost{uneven: shares[nodeIndex]},
+			rise:  cost{uneven: shares[nodeIndex]},
+		})
 	}
 	arcs := make([][]int, len(items)) // index of the arc for each choice of each item
 	for i, it := range items {
@@ -140,7 +146,8 @@ func (l softLimit) charge(items []item, at [][]int) (charged bool) {
 	for i, it := range items {
 		for j, c := range it.choices {
 			size := c.cost[bytes]
-			if size > max(l.room[c.nodeIndex], 0) || exceeded[c.nodeIndex] && size > max(left[c.nodeIndex], 0) && !fits[copyOn{i, c.nodeIndex}] {
+			if size > max(l.room[c.nodeIndex], 0) ||
+				(exceeded[c.nodeIndex] && size > max(left[c.nodeIndex], 0) && !fits[copyOn{i, c.nodeIndex}]) {
 				it.choices[j].cost[l.component] = 1
 			}
 		}
@@ -163,7 +170,8 @@ func findOverflow(items []item, at [][]int, capacity []int64) (index, nodeIndex 
 		index, size := -1, int64(0)
 		each(items, at, func(i int, c choice) {
 			b := c.cost[bytes]
-			if c.nodeIndex == nodeIndex && b > 0 && (index < 0 || b >= excess && (size < excess || b < size) || b < excess && b > size) {
+			if c.nodeIndex == nodeIndex && b > 0 &&
+				(index < 0 || (b >= excess && (size < excess || b < size)) || (b < excess && b > size)) {
 				index, size = i, b
 			}
 		})

@@ -18,7 +18,11 @@ func BenchmarkRebalance(b *testing.B) {
 	balanced, _ := grown.rebalance()
 	drained := balanced.normal()
 	drained.Nodes[0].Draining = true
-	for name, c := range map[string]Cluster{"nothing to do": balanced, "a node is drained": drained, "50 nodes become 100": grown} {
+	for name, c := range map[string]Cluster{
+		"nothing to do":       balanced,
+		"a node is drained":   drained,
+		"50 nodes become 100": grown,
+	} {
 		b.Run(name, func(b *testing.B) {
 			steps := 0
 			for b.Loop() {

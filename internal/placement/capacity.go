@@ -33,7 +33,8 @@ func (n *Node) fullness(bytes int64) float64 {
 // counts with its full size.
 func (c *Cluster) stored(node string) (bytes int64) {
 	for _, s := range c.Shards {
-		if slices.Contains(s.Voters, node) || slices.Contains(s.Learners, node) || slices.Contains(s.ReadReplicas, node) || slices.Contains(s.NewReadReplicas, node) {
+		if slices.Contains(s.Voters, node) || slices.Contains(s.Learners, node) ||
+			slices.Contains(s.ReadReplicas, node) || slices.Contains(s.NewReadReplicas, node) {
 			bytes += s.Bytes
 		}
 	}
@@ -152,7 +153,9 @@ func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool)
 	others = r.cluster.staying(others)
 	inZoneOf := func(c choice) int { return r.cluster.othersInZone(others, r.cluster.Nodes[c.nodeIndex].Name) }
 	morePairs := max(inZoneOf(to)-inZoneOf(from), 0)
-	if nodes := r.cluster.Nodes; r.cluster.isInLeaderZone(&nodes[from.nodeIndex]) && !r.cluster.isInLeaderZone(&nodes[to.nodeIndex]) && inZoneOf(from) == 0 {
+	nodes := r.cluster.Nodes
+	if r.cluster.isInLeaderZone(&nodes[from.nodeIndex]) && !r.cluster.isInLeaderZone(&nodes[to.nodeIndex]) &&
+		inZoneOf(from) == 0 {
 		morePairs++ // count leaving the leader zone as losing a zone, or the next plan would undo the move
 	}
 	after := max(r.fullness(from.nodeIndex, -size), r.fullness(to.nodeIndex, size))

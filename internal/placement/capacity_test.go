@@ -46,24 +46,54 @@ func TestNumbersOfReplicasFollowCapacity(t *testing.T) {
 
 func TestNodesAreKeptFromFillingUp(t *testing.T) {
 	zoned := func(capacity int) []string {
-		return []string{"n1 zone=a capacity=100", "n2 zone=a capacity=100", "n3 zone=b capacity=100", fmt.Sprint("n4 zone=c capacity=", capacity)}
+		return []string{
+			"n1 zone=a capacity=100",
+			"n2 zone=a capacity=100",
+			"n3 zone=b capacity=100",
+			fmt.Sprint("n4 zone=c capacity=", capacity),
+		}
 	}
 	for _, test := range []struct {
 		name          string
 		nodes, shards []string
 		want          []string // new replicas
 	}{
-		{"a small node joins", sized(256, 256, 256, 16), []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n3*", "n1* n2 n3"}, nil},
+		{
+			"a small node joins",
+			sized(256, 256, 256, 16),
+			[]string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n3*", "n1* n2 n3"},
+			nil,
+		},
 		{"a small node has too many", sized(100, 100, 100, 10), []string{"n1* n2 n4"},
 			[]string{"add a replica of shard 0 on node n3: node n3 has no replicas yet"}},
-		{"a shard has grown to 80 %", sized(100, 100, 100, 50), []string{"n1* n2 n4 bytes=40", "n1 n2* n3", "n1 n2 n3*"}, nil},
-		{"a shard has grown beyond 80 %, and a small one takes its place", sized(100, 100, 100, 50), []string{"n1* n2 n4 bytes=41", "n1 n2* n3", "n1 n2 n3*"},
-			[]string{"add a replica of shard 0 on node n3: node n4 is 82 % full", "add a replica of shard 2 on node n4: node n4 has no replicas yet"}},
+		{
+			"a shard has grown to 80 %",
+			sized(100, 100, 100, 50),
+			[]string{"n1* n2 n4 bytes=40", "n1 n2* n3", "n1 n2 n3*"},
+			nil,
+		},
+		{
+			"a shard has grown beyond 80 %, and a small one takes its place",
+			sized(100, 100, 100, 50),
+			[]string{"n1* n2 n4 bytes=41", "n1 n2* n3", "n1 n2 n3*"},
+			[]string{
+				"add a replica of shard 0 on node n3: node n4 is 82 % full",
+				"add a replica of shard 2 on node n4: node n4 has no replicas yet",
+			},
+		},
 		{"that copy goes on", sized(100, 100, 100, 50), []string{"n1* n2 n4 +n3 bytes=41", "n1 n2* n3", "n1 n2 n3*"},
-			[]string{"add a replica of shard 0 on node n3: node n4 is 82 % full", "add a replica of shard 2 on node n4: node n4 has no replicas yet"}},
+			[]string{
+				"add a replica of shard 0 on node n3: node n4 is 82 % full",
+				"add a replica of shard 2 on node n4: node n4 has no replicas yet",
+			}},
 		{"the other node would be as full", sized(100, 100, 100, 100), []string{"n1* n2 n3 bytes=85"}, nil},
 		{"the other node would be full, too", sized(100, 100, 40, 50), []string{"n1* n2 n3 bytes=50"}, nil},
-		{"even numbers fill no node", sized(100, 100, 100, 52), []string{"n1* n2 n3 bytes=38", "n1 n2* n3 bytes=38"}, nil},
+		{
+			"even numbers fill no node",
+			sized(100, 100, 100, 52),
+			[]string{"n1* n2 n3 bytes=38", "n1 n2* n3 bytes=38"},
+			nil,
+		},
 		{"a missing replica may fill one", sized(100, 100, 50), []string{"n1* n2 bytes=49"},
 			[]string{"add a replica of shard 0 on node n3: the shard has 2 replicas, and shall have 3"}},
 		{"another zone is worth 85 %", zoned(20), []string{"n1* n2 n3 bytes=17"},
@@ -154,7 +184,10 @@ func TestNoCopyIsBegunAndGivenUpForEver(t *testing.T) {
 		{"a full node would fill another", "cbaaaa", 3, []int{15, 20, 10, 40, 40, 15},
 			[]string{"n1* n3 n4 bytes=3", "n1* n5 n6 bytes=8", "n1 n4* n5 bytes=11", "n2* n4 n5 bytes=9"}},
 		{"an exchange would prefer the emptier node", "bbcdcc", 2, []int{10, 20, 30, 10, 20, 20},
-			[]string{"n1 n5* bytes=10", "n2* n3 bytes=9", "n2 n3* bytes=3", "n1* n4 bytes=12", "n4* n6 bytes=8", "n3 n4* bytes=5"}},
+			[]string{
+				"n1 n5* bytes=10", "n2* n3 bytes=9", "n2 n3* bytes=3", "n1* n4 bytes=12", "n4* n6 bytes=8",
+				"n3 n4* bytes=5",
+			}},
 		{"the learner would change the target", "dbcdd", 2, []int{20, 20, 40, 40, 40},
 			[]string{"n2* n4 bytes=5", "n1 n4* bytes=11", "n3* n5", "n1 n4* bytes=11", "n1* n5 bytes=7", "n1* n4"}},
 	} {

@@ -29,9 +29,10 @@ type Node struct {
 	FreeBytes      int64         // bytes that it can store in addition to what it has
 	UnreachableFor time.Duration // 0 if the node is reachable
 	Draining       bool          // all its replicas should move to other nodes
-	DiskFails      bool          // it gets no new replicas, loses only surplus ones, and becomes leader only as a last resort
-	SlowLink       bool          // it becomes leader only as a last resort
-	NonVoting      bool          // it gets only read replicas
+	// it gets no new replicas, loses only surplus ones, and becomes leader only as a last resort
+	DiskFails bool
+	SlowLink  bool // it becomes leader only as a last resort
+	NonVoting bool // it gets only read replicas
 }
 
 // Shard describes a shard and the current locations of its replicas.
@@ -109,7 +110,7 @@ func (n *Node) usable() bool { return n.isHealthy() && !n.NonVoting }
 // leaves reports whether the node's replicas should move to other nodes, because it is being
 // drained or has been unreachable for ReplaceAfter.
 func (c *Cluster) leaves(n *Node) bool {
-	return n.Draining || !n.isReachable() && n.UnreachableFor >= c.ReplaceAfter
+	return n.Draining || (!n.isReachable() && n.UnreachableFor >= c.ReplaceAfter)
 }
 
 // reachableVoters lists the voters of a shard whose nodes answer.

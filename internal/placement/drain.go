@@ -39,7 +39,8 @@ func Drain(c Cluster, node string) (Plan, error) {
 			return replicas
 		}
 		if other.Draining && (left(after) > left(otherwise) || left(later) > left(otherwiseLater)) {
-			return plan, fmt.Errorf("drain %s: the replicas of node %s, which is being drained, would have nowhere to go: add a node, or cancel that drain", node, other.Name)
+			return plan, fmt.Errorf("drain %s: the replicas of node %s, which is being drained, would have nowhere "+
+				"to go: add a node, or cancel that drain", node, other.Name)
 		}
 	}
 	return plan, nil

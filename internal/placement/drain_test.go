@@ -35,8 +35,9 @@ func TestDrainAndStop(t *testing.T) {
 		{
 			name:  "another node is unreachable",
 			nodes: []string{"n1", "n2", "n3 unreachable=1s", "n4"}, shards: three, node: "n2",
-			drain: "drain n2: 2 replicas cannot leave it: no replica is moved in shards 0 and 1 until node n3 answers or has been unreachable for 5m0s",
-			stop:  "without node n2 there is no majority of shards 0 and 1: first start node n3",
+			drain: "drain n2: 2 replicas cannot leave it: no replica is moved in shards 0 and 1 until node n3 " +
+				"answers or has been unreachable for 5m0s",
+			stop: "without node n2 there is no majority of shards 0 and 1: first start node n3",
 		},
 		{
 			name:  "it has the only replica",
@@ -53,26 +54,30 @@ func TestDrainAndStop(t *testing.T) {
 		{
 			name:  "it is unreachable, and another drain needs the only free node",
 			nodes: []string{"n1", "n2 drained", "n3 unreachable=1s", "n4"}, shards: three, node: "n3",
-			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
-			stop:  "0 GB",
+			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: " +
+				"add a node, or cancel that drain",
+			stop: "0 GB",
 		},
 		{
 			name:  "another drain needs it when an unreachable node is back",
 			nodes: []string{"n1", "n2 drained", "n3 unreachable=1s", "n4"}, shards: three, node: "n4",
-			drain: "drain n4: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
-			stop:  "0 GB",
+			drain: "drain n4: the replicas of node n2, which is being drained, would have nowhere to go: " +
+				"add a node, or cancel that drain",
+			stop: "0 GB",
 		},
 		{
 			name:  "another drain would depend on an unreachable node",
 			nodes: []string{"n1", "n2 drained", "n3", "n4", "n5 unreachable=4m"}, shards: three[:1], node: "n3",
-			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
-			stop:  "0 GB",
+			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: " +
+				"add a node, or cancel that drain",
+			stop: "0 GB",
 		},
 		{
 			name:  "another drain needs it",
 			nodes: []string{"n1", "n2", "n3 drained", "n4"}, shards: three, node: "n4",
-			drain: "drain n4: the replicas of node n3, which is being drained, would have nowhere to go: add a node, or cancel that drain",
-			stop:  "0 GB",
+			drain: "drain n4: the replicas of node n3, which is being drained, would have nowhere to go: " +
+				"add a node, or cancel that drain",
+			stop: "0 GB",
 		},
 		{
 			name:  "it is dead",

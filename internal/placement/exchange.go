@@ -15,7 +15,13 @@ type spread struct {
 }
 
 func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) *spread {
-	s := &spread{zones: zones, shares: shares, on: make([][]int, len(zones)), held: make([]int64, len(zones)), capacity: slices.Clone(capacity)}
+	s := &spread{
+		zones:    zones,
+		shares:   shares,
+		on:       make([][]int, len(zones)),
+		held:     make([]int64, len(zones)),
+		capacity: slices.Clone(capacity),
+	}
 	for i, it := range items {
 		prices := slices.Repeat([]int64{-1}, len(zones))
 		for _, c := range it.choices {
@@ -88,14 +94,14 @@ func (s *spread) exchangeBetween(a, b int, percent, copied int64) bool {
 				difference -= s.weights[y]
 			}
 			held := max(s.held[a]-difference, s.held[b]+difference)
-			if held > most || held >= s.held[a] || y != none && !s.mayMove(y, b, a) {
+			if held > most || held >= s.held[a] || (y != none && !s.mayMove(y, b, a)) {
 				continue
 			}
 			toA, toB := s.copied(x, y, a, b)
 			if toA+toB > copied*(s.held[a]-held) || toA > max(s.capacity[a], 0) || toB > max(s.capacity[b], 0) {
 				continue
 			}
-			if price := toA + toB; give == none || price < leastPrice || price == leastPrice && held < leastHeld {
+			if price := toA + toB; give == none || price < leastPrice || (price == leastPrice && held < leastHeld) {
 				give, take, leastPrice, leastHeld = x, y, price, held
 			}
 		}

@@ -49,7 +49,8 @@ func newModel(c Cluster) *model {
 
 func (m *model) noteFullNodes() {
 	c := m.cluster()
-	m.hadFullNode = m.hadFullNode || slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.fullness(c.stored(n.Name)) > criticallyFull })
+	m.hadFullNode = m.hadFullNode ||
+		slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.fullness(c.stored(n.Name)) > criticallyFull })
 }
 
 // reachableVoters counts the voters that answer, and the zones of those that need not leave their
@@ -81,14 +82,15 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 			t.Errorf("the node has a replica already, or cannot take one")
 		}
 		if !s.learners[step.Node] {
-			if n.FreeBytes -= s.now.Bytes; n.FreeBytes < 0 && s.now.Bytes > 0 || step.Bytes != s.now.Bytes {
-				t.Errorf("the replica has %d bytes, the step says %d, and %d are left on the node", s.now.Bytes, step.Bytes, n.FreeBytes)
+			if n.FreeBytes -= s.now.Bytes; (n.FreeBytes < 0 && s.now.Bytes > 0) || step.Bytes != s.now.Bytes {
+				t.Errorf("the replica has %d bytes, the step says %d, and %d are left on the node",
+					s.now.Bytes, step.Bytes, n.FreeBytes)
 			}
 		}
 		delete(s.learners, step.Node)
 		s.voters[step.Node] = true
 	case RemoveReplica:
-		if s.now.Leader == step.Node || !s.voters[step.Node] && !s.learners[step.Node] {
+		if s.now.Leader == step.Node || (!s.voters[step.Node] && !s.learners[step.Node]) {
 			t.Errorf("the node leads the shard, or has no replica")
 		}
 		n.FreeBytes += s.now.Bytes

@@ -101,7 +101,11 @@ func TestFewestBytes(t *testing.T) {
 		var names []string
 		for i := range rapid.IntRange(3, 5).Draw(t, "nodes") {
 			names = append(names, fmt.Sprint("n", i+1))
-			c.Nodes = append(c.Nodes, Node{Name: names[i], FreeBytes: gigabyte, Zone: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "zone")})
+			c.Nodes = append(c.Nodes, Node{
+				Name:      names[i],
+				FreeBytes: gigabyte,
+				Zone:      rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "zone"),
+			})
 		}
 		c.Nodes[0].Draining = rapid.Bool().Draw(t, "first node is drained")
 		if rapid.Bool().Draw(t, "last node is dead") {
@@ -201,7 +205,8 @@ func TestBytesWithLargeShards(t *testing.T) {
 			near++
 		}
 	}
-	t.Logf("of %d plans %d copy the fewest bytes, %d at most 10 %% more; all together %.1f %% more", clusters, exact, near, 100*(float64(copied)/float64(needed)-1))
+	t.Logf("of %d plans %d copy the fewest bytes, %d at most 10 %% more; all together %.1f %% more",
+		clusters, exact, near, 100*(float64(copied)/float64(needed)-1))
 	if exact < clusters*85/100 || copied*100 > needed*105 {
 		t.Error("plans copy more than they did")
 	}

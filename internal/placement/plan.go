@@ -165,18 +165,29 @@ func (c *Cluster) urgent() []int {
 // voter cannot be removed at the moment because the majority depends on it.
 func (p *planner) removeSpare(s *Shard, target []string, leader string) bool {
 	for _, name := range without(s.Learners, target) {
-		p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "it was added for an earlier plan and is no longer needed"})
+		p.do(Step{
+			Kind:   RemoveReplica,
+			Shard:  s.Number,
+			Node:   name,
+			Reason: "it was added for an earlier plan and is no longer needed",
+		})
 	}
 	for len(s.Voters) > len(target) {
 		spare := without(s.Voters, slices.Concat(target, p.cluster.neededForMajority(s)))
 		if len(spare) == 0 {
 			for _, name := range slices.Clone(s.Learners) {
-				p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "the shard has too many replicas already"})
+				p.do(Step{
+					Kind:   RemoveReplica,
+					Shard:  s.Number,
+					Node:   name,
+					Reason: "the shard has too many replicas already",
+				})
 			}
 			return false
 		}
 		from := p.cluster.nextRemoved(s, spare, "")
-		p.remove(s, from, p.cluster.successor(s, from, target, leader), fmt.Sprintf("the shard has %d replicas, and shall have %d", len(s.Voters), p.cluster.Factor))
+		p.remove(s, from, p.cluster.successor(s, from, target, leader),
+			fmt.Sprintf("the shard has %d replicas, and shall have %d", len(s.Voters), p.cluster.Factor))
 	}
 	return true
 }
@@ -196,7 +207,8 @@ func (c *Cluster) neededForMajority(s *Shard) []string {
 // replica is removed only after its replacement has been added.
 func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 	added, removed := without(target, s.Voters), without(s.Voters, target)
-	if slices.Contains(added, leader) { // add the future leader first, so that it can take over before the old leader is removed
+	// add the future leader first, so that it can take over before the old leader is removed
+	if slices.Contains(added, leader) {
 		added = append([]string{leader}, without(added, []string{leader})...)
 	}
 	for i, name := range added {
@@ -204,7 +216,13 @@ func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 		if len(removed) >= len(added)-i {
 			from = p.cluster.nextRemoved(s, removed, name)
 		}
-		add := Step{Kind: AddReplica, Shard: s.Number, Node: name, Bytes: s.Bytes, Reason: p.cluster.whyAdd(s, from, name)}
+		add := Step{
+			Kind:   AddReplica,
+			Shard:  s.Number,
+			Node:   name,
+			Bytes:  s.Bytes,
+			Reason: p.cluster.whyAdd(s, from, name),
+		}
 		if slices.Contains(s.Learners, name) {
 			add.Bytes = 0 // these bytes were counted when the copy began
 		}
@@ -233,7 +251,12 @@ func (c *Cluster) successor(s *Shard, from string, target []string, leader strin
 // first handed to leader.
 func (p *planner) remove(s *Shard, node, leader, reason string) {
 	if s.Leader == node {
-		p.do(Step{Kind: MoveLeader, Shard: s.Number, Node: leader, Reason: "the replica on node " + node + " will be removed"})
+		p.do(Step{
+			Kind:   MoveLeader,
+			Shard:  s.Number,
+			Node:   leader,
+			Reason: "the replica on node " + node + " will be removed",
+		})
 	}
 	p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: node, Reason: reason})
 }
@@ -253,7 +276,8 @@ func (c *Cluster) apply(step Step) {
 		s.Learners = without(s.Learners, only)
 		n.FreeBytes -= step.Bytes
 	case AddReadReplica:
-		s.ReadReplicas, s.NewReadReplicas = append(without(s.ReadReplicas, only), step.Node), without(s.NewReadReplicas, only)
+		s.ReadReplicas, s.NewReadReplicas = append(without(s.ReadReplicas, only),
+			step.Node), without(s.NewReadReplicas, only)
 		n.FreeBytes -= step.Bytes
 	case RemoveReplica:
 		s.Voters, s.Learners = without(s.Voters, only), without(s.Learners, only)

@@ -15,9 +15,27 @@ func TestNewShardsAreSpreadOverNodesAndZones(t *testing.T) {
 	}{
 		{"three nodes", []string{"n1", "n2", "n3"}, 3, 3, []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n3*"}},
 		{"one node", []string{"n1"}, 3, 3, []string{"n1*", "n1*", "n1*"}},
-		{"six nodes", []string{"n1", "n2", "n3", "n4", "n5", "n6"}, 3, 3, []string{"n1* n2 n3", "n4* n5 n6", "n1 n2* n3"}},
-		{"one zone has most nodes", []string{"n1 zone=a", "n2 zone=a", "n3 zone=a", "n4 zone=b", "n5 zone=c"}, 3, 3, []string{"n1* n4 n5", "n2* n4 n5", "n3* n4 n5"}},
-		{"a node that does not answer", []string{"n1", "n2 unreachable=1s", "n3", "n4"}, 2, 3, []string{"n1* n3 n4", "n1 n3* n4"}},
+		{
+			"six nodes",
+			[]string{"n1", "n2", "n3", "n4", "n5", "n6"},
+			3,
+			3,
+			[]string{"n1* n2 n3", "n4* n5 n6", "n1 n2* n3"},
+		},
+		{
+			"one zone has most nodes",
+			[]string{"n1 zone=a", "n2 zone=a", "n3 zone=a", "n4 zone=b", "n5 zone=c"},
+			3,
+			3,
+			[]string{"n1* n4 n5", "n2* n4 n5", "n3* n4 n5"},
+		},
+		{
+			"a node that does not answer",
+			[]string{"n1", "n2 unreachable=1s", "n3", "n4"},
+			2,
+			3,
+			[]string{"n1* n3 n4", "n1 n3* n4"},
+		},
 		{"one replica of each shard", []string{"n1", "n2", "n3"}, 3, 1, []string{"n1*", "n2*", "n3*"}},
 	}
 	for _, test := range tests {
@@ -289,9 +307,12 @@ func TestRebalance(t *testing.T) {
 			},
 		},
 		{
-			name:   "two busy shards have one leader",
-			nodes:  []string{"n1", "n2", "n3"},
-			shards: []string{"n1* n2 n3 load=900", "n1* n2 n3 load=800", "n1 n2* n3 load=50", "n1 n2* n3 load=90", "n1 n2 n3* load=400", "n1 n2 n3* load=300"},
+			name:  "two busy shards have one leader",
+			nodes: []string{"n1", "n2", "n3"},
+			shards: []string{
+				"n1* n2 n3 load=900", "n1* n2 n3 load=800", "n1 n2* n3 load=50", "n1 n2* n3 load=90",
+				"n1 n2 n3* load=400", "n1 n2 n3* load=300",
+			},
 			want: []string{
 				"hand over leadership of shard 0 to node n2: node n1 leads busier shards than node n2",
 				"hand over leadership of shard 3 to node n1: node n2 leads 3 shards, node n1 leads 1",
@@ -350,7 +371,12 @@ func TestFewerReplicasKeepAWorkingMajority(t *testing.T) {
 	}{
 		{1, []string{"n1", "n2", "n3 disk-fails"}, "n1* n2 n3", "n1*"},
 		{3, []string{"n1", "n2", "n3", "n4 disk-fails", "n5 disk-fails"}, "n1* n2 n3 n4 n5", "n1* n2 n3"},
-		{3, []string{"n1", "n2", "n3", "n4 zone=b disk-fails", "n5 zone=c disk-fails"}, "n1* n2 n3 n4 n5", "n1* n2 n3 n4 n5"},
+		{
+			3,
+			[]string{"n1", "n2", "n3", "n4 zone=b disk-fails", "n5 zone=c disk-fails"},
+			"n1* n2 n3 n4 n5",
+			"n1* n2 n3 n4 n5",
+		},
 		{1, []string{"n1 drained", "n2 drained", "n3 disk-fails"}, "n1* n2 n3", "n1* n2 n3"},
 	} {
 		c := parse(t, test.nodes, []string{test.voters})

@@ -22,14 +22,15 @@ func drawCluster(t *rapid.T) Cluster {
 	for i := range rapid.IntRange(1, 8).Draw(t, "nodes") {
 		names = append(names, fmt.Sprint("n", i+1))
 		c.Nodes = append(c.Nodes, Node{
-			Name:           names[i],
-			Zone:           rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "zone"),
-			Capacity:       rapid.SampledFrom([]int64{0, 0, 5, 15, 20, 21, 40, 1000}).Draw(t, "capacity") * gigabyte,
-			FreeBytes:      rapid.SampledFrom([]int64{-1, 0, 3, 10, 1000}).Draw(t, "free") * gigabyte,
-			UnreachableFor: rapid.SampledFrom([]time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second, 5 * time.Minute}).Draw(t, "unreachable"),
-			Draining:       rapid.IntRange(0, 5).Draw(t, "drained") == 0,
-			DiskFails:      rapid.IntRange(0, 9).Draw(t, "disk fails") == 9,
-			SlowLink:       rapid.IntRange(0, 9).Draw(t, "slow link") == 9,
+			Name:      names[i],
+			Zone:      rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "zone"),
+			Capacity:  rapid.SampledFrom([]int64{0, 0, 5, 15, 20, 21, 40, 1000}).Draw(t, "capacity") * gigabyte,
+			FreeBytes: rapid.SampledFrom([]int64{-1, 0, 3, 10, 1000}).Draw(t, "free") * gigabyte,
+			UnreachableFor: rapid.SampledFrom([]time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second, 5 * time.Minute}).
+				Draw(t, "unreachable"),
+			Draining:  rapid.IntRange(0, 5).Draw(t, "drained") == 0,
+			DiskFails: rapid.IntRange(0, 9).Draw(t, "disk fails") == 9,
+			SlowLink:  rapid.IntRange(0, 9).Draw(t, "slow link") == 9,
 		})
 	}
 	for i := range rapid.IntRange(1, 8).Draw(t, "shards") {

@@ -25,7 +25,12 @@ func (c *Cluster) readZones() (zones []*readZone) {
 		}
 		at := slices.IndexFunc(zones, func(z *readZone) bool { return z.name == n.Zone })
 		if at < 0 {
-			at, zones = len(zones), append(zones, &readZone{cluster: c, name: n.Zone, held: map[string]int{}, shares: map[string]int64{}})
+			at, zones = len(zones), append(zones, &readZone{
+				cluster: c,
+				name:    n.Zone,
+				held:    map[string]int{},
+				shares:  map[string]int64{},
+			})
 		}
 		zones[at].held[n.Name], zones[at].shares[n.Name] = 0, shares[nodeIndex]
 	}
@@ -42,10 +47,11 @@ func (c *Cluster) readZones() (zones []*readZone) {
 
 // holders lists the nodes of the zone that have a replica of a shard.
 func (z *readZone) holders(s *Shard) []string {
-	return slices.DeleteFunc(slices.Sorted(slices.Values(slices.Concat(s.ReadReplicas, s.NewReadReplicas))), func(name string) bool {
-		_, isOfZone := z.held[name]
-		return !isOfZone
-	})
+	return slices.DeleteFunc(slices.Sorted(slices.Values(slices.Concat(s.ReadReplicas, s.NewReadReplicas))),
+		func(name string) bool {
+			_, isOfZone := z.held[name]
+			return !isOfZone
+		})
 }
 
 // load returns the weighted number of read replicas that node would hold with more additional
@@ -61,7 +67,8 @@ func (z *readZone) emptiest(s *Shard) (best string) {
 	holders := z.holders(s)
 	for _, n := range z.cluster.Nodes {
 		_, isOfZone := z.held[n.Name]
-		if isOfZone && n.isHealthy() && s.Bytes <= z.cluster.roomOn(n, 1) && !slices.Contains(holders, n.Name) && (best == "" || z.load(n.Name, 1) < z.load(best, 1)) {
+		if isOfZone && n.isHealthy() && s.Bytes <= z.cluster.roomOn(n, 1) && !slices.Contains(holders, n.Name) &&
+			(best == "" || z.load(n.Name, 1) < z.load(best, 1)) {
 			best = n.Name
 		}
 	}
@@ -73,9 +80,11 @@ func (z *readZone) emptiest(s *Shard) (best string) {
 func (z *readZone) kept(s *Shard) string {
 	c := z.cluster
 	staying := slices.DeleteFunc(c.staying(z.holders(s)), func(name string) bool {
-		return c.node(name).DiskFails && slices.Contains(s.NewReadReplicas, name) // a new replica on a failing disk would never catch up
+		// a new replica on a failing disk would never catch up
+		return c.node(name).DiskFails && slices.Contains(s.NewReadReplicas, name)
 	})
-	if healthy := slices.DeleteFunc(slices.Clone(staying), func(name string) bool { return !c.node(name).isHealthy() }); len(healthy) > 0 {
+	healthy := slices.DeleteFunc(slices.Clone(staying), func(name string) bool { return !c.node(name).isHealthy() })
+	if len(healthy) > 0 {
 		staying = healthy
 	}
 	if len(staying) == 0 {
@@ -93,7 +102,8 @@ func (p *planner) placeReadReplicas() {
 			before := len(p.steps)
 			for _, change := range []func(*readZone, *Shard){p.completeReadReplica, p.spreadReadReplica} {
 				for i := range p.cluster.Shards {
-					if s := &p.cluster.Shards[i]; s.Leader != "" && 2*len(p.cluster.reachableVoters(s)) > len(s.Voters) {
+					s := &p.cluster.Shards[i]
+					if s.Leader != "" && 2*len(p.cluster.reachableVoters(s)) > len(s.Voters) {
 						change(z, s)
 					}
 				}
@@ -116,7 +126,8 @@ func (p *planner) completeReadReplica(z *readZone, s *Shard) {
 func (p *planner) spreadReadReplica(z *readZone, s *Shard) {
 	from, to := z.kept(s), z.emptiest(s)
 	if from != "" && to != "" && p.cluster.node(from).isReachable() && z.load(from, 0) > z.load(to, 1) {
-		p.moveReadReplica(z, s, to, fmt.Sprintf("node %s has %s, node %s has %d", from, count(z.held[from], "read replica"), to, z.held[to]))
+		p.moveReadReplica(z, s, to,
+			fmt.Sprintf("node %s has %s, node %s has %d", from, count(z.held[from], "read replica"), to, z.held[to]))
 	}
 }
 

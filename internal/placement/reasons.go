@@ -118,7 +118,9 @@ func (c *Cluster) whyBlocked(s *Shard) reason {
 	leaving := slices.DeleteFunc(slices.Clone(s.Voters), func(name string) bool { return !c.leaves(c.node(name)) })
 	switch {
 	case len(s.Voters) > c.Factor:
-		return reason{"with fewer replicas, a majority of ", " would need a disk that fails: repair it, or drain its node"}
+		return reason{
+			"with fewer replicas, a majority of ", " would need a disk that fails: repair it, or drain its node",
+		}
 	case len(s.Voters)-len(leaving) < min(c.Factor, usable):
 		return reason{"no node has space for ", ": add a node"}
 	case len(leaving) > 0:

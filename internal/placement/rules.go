@@ -60,12 +60,18 @@ func (c *Cluster) waits(s *Shard) reason {
 	}
 	for _, name := range unreachable {
 		if !c.leaves(c.node(name)) {
-			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been unreachable for %v", name, c.ReplaceAfter)}
+			return reason{
+				"no replica is moved in ",
+				fmt.Sprintf(" until node %s answers or has been unreachable for %v", name, c.ReplaceAfter),
+			}
 		}
 	}
 	for _, name := range s.Learners {
 		if n := c.node(name); !n.isReachable() && !c.leaves(n) && n.UnreachableFor < learnerTimeout {
-			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been unreachable for %v", name, learnerTimeout)}
+			return reason{
+				"no replica is moved in ",
+				fmt.Sprintf(" until node %s answers or has been unreachable for %v", name, learnerTimeout),
+			}
 		}
 	}
 	return reason{}
@@ -84,14 +90,16 @@ func (c *Cluster) target() (voters [][]string, leaders []string) {
 		capacity[i] = n.FreeBytes
 	}
 	items := c.replicaItems()
-	at := assignWithCapacity(items, zones, shares, capacity, softLimit{overfilling, c.room(zoneFillLimit)}, softLimit{filling, room})
+	at := assignWithCapacity(items, zones, shares, capacity, softLimit{overfilling, c.room(zoneFillLimit)},
+		softLimit{filling, room})
 	replicas := newSpread(items, at, zones, shares, room)
 	replicas.exchange(replicaExchange, replicaExchange)
 	at = replicas.nodeIndexes()
 	c.relieve(items, at)
 
 	items, shares = c.leaderItems(at), slices.Repeat([]int64{1}, len(zones)) // leading takes no space
-	leads := newSpread(items, assign(items, zones, shares), zones, shares, slices.Repeat([]int64{math.MaxInt64 / 2}, len(zones)))
+	leads := newSpread(items, assign(items, zones, shares), zones, shares,
+		slices.Repeat([]int64{math.MaxInt64 / 2}, len(zones)))
 	leads.exchange(leaderExchange, leaderExchangeEnd)
 	for i, nodeIndexes := range leads.nodeIndexes() {
 		names, leader := []string{}, ""
@@ -148,7 +156,9 @@ func (c *Cluster) replicaItems() []item {
 			case votes, learns && n.usable() && !waits:
 				it.choices = append(it.choices, choice{nodeIndex, cost{fullness: full[nodeIndex]}})
 			case n.usable() && s.Bytes <= n.FreeBytes && !waits:
-				it.choices = append(it.choices, choice{nodeIndex, cost{bytes: s.Bytes, moves: 1, fullness: full[nodeIndex]}})
+				it.choices = append(it.choices, choice{
+					nodeIndex, cost{bytes: s.Bytes, moves: 1, fullness: full[nodeIndex]},
+				})
 			}
 		}
 		items[i] = it
@@ -163,7 +173,8 @@ func (c *Cluster) spareOnFailingDisks(s *Shard, needed int) (spare []string) {
 	kept := c.staying(s.Voters)
 	for _, name := range s.Voters {
 		rest := without(kept, []string{name})
-		if c.node(name).DiskFails && len(rest) < len(kept) && len(rest) >= needed && c.countZones(rest) >= min(c.countZones(kept), needed) {
+		if c.node(name).DiskFails && len(rest) < len(kept) && len(rest) >= needed &&
+			c.countZones(rest) >= min(c.countZones(kept), needed) {
 			kept, spare = rest, append(spare, name)
 		}
 	}
@@ -196,7 +207,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 				price[leaving] = 1
 			}
 			switch {
-			case !n.isReachable() || c.waits(s) != reason{} && n.Name != s.Leader:
+			case !n.isReachable() || (c.waits(s) != reason{} && n.Name != s.Leader):
 			case (n.DiskFails || n.SlowLink) && n.Name != s.Leader:
 				failing = append(failing, choice{nodeIndex, price})
 			default:

@@ -81,7 +81,8 @@ func (c *Cluster) splitBySize(usable []Node, limits SplitLimits) (Split, bool) {
 		}
 		for i, n := range c.Nodes {
 			if n.usable() && !slices.Contains(s.Voters, n.Name) && s.Bytes/2 <= room[i] {
-				reason := fmt.Sprintf("it has %s, the limit is %s, and node %s has room for a half", sizeText(s.Bytes), sizeText(large), n.Name)
+				reason := fmt.Sprintf("it has %s, the limit is %s, and node %s has room for a half",
+					sizeText(s.Bytes), sizeText(large), n.Name)
 				return Split{Shard: s.Number, Reason: reason}, true
 			}
 		}
@@ -94,7 +95,9 @@ func (c *Cluster) splitBySize(usable []Node, limits SplitLimits) (Split, bool) {
 // that shard is also too busy for half of a less busy shard.
 func (c *Cluster) splitByLoad(usable []Node, limits SplitLimits) (Split, bool) {
 	shards := c.descending(func(s Shard) int64 { return s.Load })
-	at := slices.IndexFunc(shards, func(s Shard) bool { return s.Load >= limits.Load && s.BusyFor >= limits.After && !s.NotByLoad })
+	at := slices.IndexFunc(shards, func(s Shard) bool {
+		return s.Load >= limits.Load && s.BusyFor >= limits.After && !s.NotByLoad
+	})
 	if at < 0 {
 		return Split{}, false
 	}
@@ -111,7 +114,8 @@ func (c *Cluster) splitByLoad(usable []Node, limits SplitLimits) (Split, bool) {
 	if exceeds(&after, one, 0) || exceeds(&after, other, 0) {
 		return Split{}, false
 	}
-	reason := fmt.Sprintf("it has had more than %d operations a second for %v, now %d, and two nodes can share them", limits.Load, s.BusyFor.Round(time.Second), s.Load)
+	reason := fmt.Sprintf("it has had more than %d operations a second for %v, now %d, and two nodes can share them",
+		limits.Load, s.BusyFor.Round(time.Second), s.Load)
 	return Split{Shard: s.Number, ByLoad: true, Reason: reason}, true
 }
 

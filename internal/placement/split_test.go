@@ -29,12 +29,33 @@ func TestNextSplit(t *testing.T) {
 		{name: "not large", nodes: four, shards: []string{"n1* n2 n3 bytes=24"}},
 		{name: "each node has all data anyway", nodes: three, shards: []string{"n1* n2 n3 bytes=30"}},
 		{name: "the other node is too small", nodes: sized(100, 100, 100, 20), shards: []string{"n1* n2 n3 bytes=30"}},
-		{name: "a small node makes no shard large", nodes: sized(100, 100, 100, 20), shards: []string{"n1* n2 n3 bytes=10"}},
+		{
+			name:   "a small node makes no shard large",
+			nodes:  sized(100, 100, 100, 20),
+			shards: []string{"n1* n2 n3 bytes=10"},
+		},
 		{name: "the other node is drained", nodes: fourth("drained"), shards: []string{"n1* n2 n3 bytes=30"}},
-		{name: "the other node is unreachable", nodes: fourth("unreachable=1s"), shards: []string{"n1* n2 n3 bytes=30"}},
-		{name: "a lost node has no replicas left", nodes: append(four, "n5 unreachable=1h"), shards: []string{"n1* n2 n3 bytes=30"}, want: large},
-		{name: "a voter is unreachable", nodes: append(four, "n5 unreachable=1s"), shards: []string{"n1* n2 n5 bytes=30"}},
-		{name: "the disk of a voter fails", nodes: append(four, "n5 disk-fails"), shards: []string{"n1* n2 n5 bytes=30"}},
+		{
+			name:   "the other node is unreachable",
+			nodes:  fourth("unreachable=1s"),
+			shards: []string{"n1* n2 n3 bytes=30"},
+		},
+		{
+			name:   "a lost node has no replicas left",
+			nodes:  append(four, "n5 unreachable=1h"),
+			shards: []string{"n1* n2 n3 bytes=30"},
+			want:   large,
+		},
+		{
+			name:   "a voter is unreachable",
+			nodes:  append(four, "n5 unreachable=1s"),
+			shards: []string{"n1* n2 n5 bytes=30"},
+		},
+		{
+			name:   "the disk of a voter fails",
+			nodes:  append(four, "n5 disk-fails"),
+			shards: []string{"n1* n2 n5 bytes=30"},
+		},
 		{name: "replicas move first", nodes: four, shards: []string{"n1* n2 n3 bytes=30", "n1 n2* n3"}},
 		{name: "one key has most bytes", nodes: four, shards: []string{"n1* n2 n3 bytes=30"},
 			change: func(c *Cluster, _ *SplitLimits) { c.Shards[0].NotBySize = true }},
@@ -50,13 +71,40 @@ func TestNextSplit(t *testing.T) {
 		{name: "busy", nodes: three, shards: hot, want: busy},
 		{name: "not for long", nodes: three, shards: []string{"n1* n2 n3 load=9000 busy=4m"}},
 		{name: "not busy enough", nodes: three, shards: []string{"n1* n2 n3 load=4000 busy=1h"}},
-		{name: "all nodes are busy", nodes: three, shards: []string{hot[0], "n1 n2* n3 load=3000", "n1 n2 n3* load=3000"}},
+		{
+			name:   "all nodes are busy",
+			nodes:  three,
+			shards: []string{hot[0], "n1 n2* n3 load=3000", "n1 n2 n3* load=3000"},
+		},
 		{name: "a single node", nodes: three[:1], shards: []string{"n1* load=9000 busy=1h"}},
-		{name: "the idle node would get no replica", nodes: sized(100, 100, 100, 2), shards: []string{hot[0], "n1 n2* n3 load=8000", "n1 n2 n3* load=8000"}},
-		{name: "one key has most load", nodes: three, shards: hot, change: func(c *Cluster, _ *SplitLimits) { c.Shards[0].NotByLoad = true }},
-		{name: "eight shards on three nodes", nodes: three, shards: slices.Concat(hot, hot[1:], hot[1:], []string{"n1* n2 n3"}), want: busy},
-		{name: "nine shards on three nodes", nodes: three, shards: slices.Concat(hot, hot[1:], hot[1:], []string{"n1* n2 n3", "n1* n2 n3"})},
-		{name: "no more shards are possible", nodes: three, shards: hot, change: func(_ *Cluster, l *SplitLimits) { l.Shards = 3 }},
+		{
+			name:   "the idle node would get no replica",
+			nodes:  sized(100, 100, 100, 2),
+			shards: []string{hot[0], "n1 n2* n3 load=8000", "n1 n2 n3* load=8000"},
+		},
+		{
+			name:   "one key has most load",
+			nodes:  three,
+			shards: hot,
+			change: func(c *Cluster, _ *SplitLimits) { c.Shards[0].NotByLoad = true },
+		},
+		{
+			name:   "eight shards on three nodes",
+			nodes:  three,
+			shards: slices.Concat(hot, hot[1:], hot[1:], []string{"n1* n2 n3"}),
+			want:   busy,
+		},
+		{
+			name:   "nine shards on three nodes",
+			nodes:  three,
+			shards: slices.Concat(hot, hot[1:], hot[1:], []string{"n1* n2 n3", "n1* n2 n3"}),
+		},
+		{
+			name:   "no more shards are possible",
+			nodes:  three,
+			shards: hot,
+			change: func(_ *Cluster, l *SplitLimits) { l.Shards = 3 },
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c, limits, got := parse(t, test.nodes, test.shards), testLimits(), ""
@@ -101,12 +149,14 @@ func TestOperatorOnlyAddsMachines(t *testing.T) {
 			c.Shards[i].Bytes, c.Shards[i].Load, c.Shards[i].BusyFor = data/int64(shards), load/int64(shards), time.Hour
 		}
 		c = settle(c)
-		if len(c.Shards) > ShardsPerNode*nodes || data < capacity/4 && load < 5000 && len(c.Shards) > shards {
+		if len(c.Shards) > ShardsPerNode*nodes || (data < capacity/4 && load < 5000 && len(c.Shards) > shards) {
 			t.Errorf("%d shards", len(c.Shards))
 		}
 		for _, n := range c.Nodes {
-			if _, led := c.led(n.Name); n.fullness(c.stored(n.Name)) > balanceFillLimit || led > max(5000, 2*load/int64(nodes)) {
-				t.Errorf("node %s has %d GB, and leads %d operations a second: %+v", n.Name, c.stored(n.Name)/gigabyte, led, c.Shards)
+			_, led := c.led(n.Name)
+			if n.fullness(c.stored(n.Name)) > balanceFillLimit || led > max(5000, 2*load/int64(nodes)) {
+				t.Errorf("node %s has %d GB, and leads %d operations a second: %+v",
+					n.Name, c.stored(n.Name)/gigabyte, led, c.Shards)
 			}
 		}
 	})
@@ -119,8 +169,12 @@ func TestOnlyAHealthyClusterSplits(t *testing.T) {
 			return
 		}
 		for _, s := range c.Shards {
-			fails := func(name string) bool { n := c.node(name); return n.UnreachableFor > 0 || n.Draining || n.DiskFails }
-			if s.Leader == "" || len(s.Learners) > 0 || len(s.Voters) > c.Factor || slices.ContainsFunc(s.Voters, fails) {
+			fails := func(name string) bool {
+				n := c.node(name)
+				return n.UnreachableFor > 0 || n.Draining || n.DiskFails
+			}
+			if s.Leader == "" || len(s.Learners) > 0 || len(s.Voters) > c.Factor ||
+				slices.ContainsFunc(s.Voters, fails) {
 				t.Errorf("a split begins beside %+v", s)
 			}
 		}

@@ -30,9 +30,13 @@ func TestLeadersGoToTheirZone(t *testing.T) {
 				"hand over leadership of shard 0 to node n4: leaders shall be in zone c",
 			},
 		},
-		"its node is down":       {[]string{"n1 zone=a", "n2 zone=b", "n3 zone=c unreachable=1s"}, []string{"n1* n2 n3"}, nil},
-		"its disk fails":         {[]string{"n1 zone=a", "n2 zone=b", "n3 zone=c disk-fails"}, []string{"n1* n2 n3"}, nil},
-		"its node does not vote": {[]string{"n1 zone=a", "n2 zone=b", "n3 zone=b", "r1 zone=c non-voting"}, []string{"n1* n2 n3 ~r1"}, nil},
+		"its node is down": {
+			[]string{"n1 zone=a", "n2 zone=b", "n3 zone=c unreachable=1s"}, []string{"n1* n2 n3"}, nil,
+		},
+		"its disk fails": {[]string{"n1 zone=a", "n2 zone=b", "n3 zone=c disk-fails"}, []string{"n1* n2 n3"}, nil},
+		"its node does not vote": {
+			[]string{"n1 zone=a", "n2 zone=b", "n3 zone=b", "r1 zone=c non-voting"}, []string{"n1* n2 n3 ~r1"}, nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := parse(t, test.nodes, test.shards)
@@ -47,16 +51,19 @@ func TestLeadersGoToTheirZone(t *testing.T) {
 func TestZoneOfLeadersCostsNoOtherZone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := Cluster{Factor: rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "factor"), ReplaceAfter: time.Minute}
-		for i, zone := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), 1, 8).Draw(t, "zones") {
+		for i, zone := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), 1, 8).Draw(t,
+			"zones") {
 			c.Nodes = append(c.Nodes, Node{Name: fmt.Sprint("n", i+1), Zone: zone, FreeBytes: 1000 * gigabyte})
 		}
 		c.Shards, c.LeaderZone = Create(c.Nodes, rapid.IntRange(1, 8).Draw(t, "shards"), c.Factor), c.Nodes[0].Zone
 		for i := range c.Shards {
-			c.Shards[i].Bytes, c.Shards[i].Load = rapid.Int64Range(0, 12).Draw(t, "size")*gigabyte, rapid.Int64Range(0, 5000).Draw(t, "load")
+			c.Shards[i].Bytes = rapid.Int64Range(0, 12).Draw(t, "size") * gigabyte
+			c.Shards[i].Load = rapid.Int64Range(0, 5000).Draw(t, "load")
 		}
 		after, _ := c.rebalance()
 		for i, s := range after.Shards {
-			if after.node(s.Leader).Zone != c.LeaderZone || after.countZones(s.Voters) != c.countZones(c.Shards[i].Voters) {
+			if after.node(s.Leader).Zone != c.LeaderZone ||
+				after.countZones(s.Voters) != c.countZones(c.Shards[i].Voters) {
 				t.Errorf("shard %d was %s, and is %s", i, write(c.Shards[i]), write(s))
 			}
 		}
@@ -83,13 +90,22 @@ func TestEachZoneGetsOneReadReplicaOfEachShard(t *testing.T) {
 		},
 		"the old one stays until the new one serves": {
 			nodes: []string{r1 + " drained", r2}, shards: []string{"n1* ~r1 +~r2"},
-			want: []string{"add a read replica of shard 0 on node r2: its zone needs one", "remove the replica of shard 0 from node r1: node r1 is drained"},
+			want: []string{
+				"add a read replica of shard 0 on node r2: its zone needs one",
+				"remove the replica of shard 0 from node r1: node r1 is drained",
+			},
 		},
-		"a node is small": {nodes: []string{r1 + " capacity=100", r2 + " capacity=20"}, shards: []string{"n1* ~r1", "n1* ~r1"}},
-		"a node is down":  {nodes: []string{r1 + " unreachable=1m", r2}, shards: []string{"n1* ~r1"}},
+		"a node is small": {
+			nodes:  []string{r1 + " capacity=100", r2 + " capacity=20"},
+			shards: []string{"n1* ~r1", "n1* ~r1"},
+		},
+		"a node is down": {nodes: []string{r1 + " unreachable=1m", r2}, shards: []string{"n1* ~r1"}},
 		"a node is lost": {
 			nodes: []string{r1 + " unreachable=5m", r2}, shards: []string{"n1* ~r1"},
-			want: []string{"add a read replica of shard 0 on node r2: its zone needs one", "remove the replica of shard 0 from node r1: node r1 has been unreachable for 5m0s"},
+			want: []string{
+				"add a read replica of shard 0 on node r2: its zone needs one",
+				"remove the replica of shard 0 from node r1: node r1 has been unreachable for 5m0s",
+			},
 		},
 		"the last node is drained": {
 			nodes: []string{r1 + " drained"}, shards: []string{"n1* ~r1"},
@@ -131,7 +147,8 @@ func TestReadReplicasSettle(t *testing.T) {
 		c = c.normal()
 		for taken, plan := 0, Rebalance(c); len(plan.Steps) > 0; taken, plan = taken+1, Rebalance(c) {
 			step := plan.Steps[0]
-			if taken > 200 || step.Kind != RemoveReplica && slices.Contains(names, step.Node) != (step.Kind == AddReadReplica) {
+			if taken > 200 ||
+				(step.Kind != RemoveReplica && slices.Contains(names, step.Node) != (step.Kind == AddReadReplica)) {
 				t.Fatalf("step %d: %v", taken, step)
 			}
 			c.apply(step)
@@ -143,8 +160,14 @@ func TestReadReplicasMustFitTheDisk(t *testing.T) {
 	for capacity, want := range map[int64]int{50: 0, 150: 1, 250: 2} {
 		plan := Rebalance(Cluster{
 			Factor: 1,
-			Nodes:  []Node{{Name: "v", FreeBytes: 1000}, {Name: "r", NonVoting: true, FreeBytes: 1000, Capacity: capacity}},
-			Shards: []Shard{{Number: 0, Bytes: 100, Leader: "v", Voters: []string{"v"}}, {Number: 1, Bytes: 100, Leader: "v", Voters: []string{"v"}}},
+			Nodes: []Node{
+				{Name: "v", FreeBytes: 1000},
+				{Name: "r", NonVoting: true, FreeBytes: 1000, Capacity: capacity},
+			},
+			Shards: []Shard{
+				{Number: 0, Bytes: 100, Leader: "v", Voters: []string{"v"}},
+				{Number: 1, Bytes: 100, Leader: "v", Voters: []string{"v"}},
+			},
 		})
 		if len(plan.Steps) != want {
 			t.Errorf("with a capacity of %d the steps are %v", capacity, plan.Steps)

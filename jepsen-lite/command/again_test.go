@@ -20,8 +20,19 @@ import (
 // stays leader while its followers are paused, even on a busy host, and a new leader is
 // elected before the clients time out.
 func holdAndKill(more ...string) []string {
-	return append([]string{"--nemesis", "mix-hold-kill", "--clients", "60", "--rate", "600", "--time", "25s",
-		"--serve-flag=--heartbeat-timeout=600ms", "--serve-flag=--election-timeout=600ms", "--serve-flag=--leader-lease-timeout=600ms"}, more...)
+	return append([]string{
+		"--nemesis",
+		"mix-hold-kill",
+		"--clients",
+		"60",
+		"--rate",
+		"600",
+		"--time",
+		"25s",
+		"--serve-flag=--heartbeat-timeout=600ms",
+		"--serve-flag=--election-timeout=600ms",
+		"--serve-flag=--leader-lease-timeout=600ms",
+	}, more...)
 }
 
 // TestRepeatedWritesOfRouterAreCaught injects a bug in nodes: they forward a write again if the
@@ -52,7 +63,8 @@ func wantViolation(t *testing.T, args ...string) {
 	for seed := 1; seed <= seeds; seed++ {
 		code, l, _ := runTrialWith(t, append(args, "--seed", strconv.Itoa(seed))...)
 		f := l.Nemeses["mix-hold-kill"]
-		if code == exitViolation && l.Verdict == "violation" && f.Fired > 0 && f.Fired == f.Proved && l.Caught.Seconds > 0 && l.Caught.By != "" {
+		if code == exitViolation && l.Verdict == "violation" && f.Fired > 0 && f.Fired == f.Proved &&
+			l.Caught.Seconds > 0 && l.Caught.By != "" {
 			return
 		}
 		t.Logf("seed %d: code %d, %s, mix-hold-kill %+v, caught %+v", seed, code, l.Verdict, f, l.Caught)

@@ -19,7 +19,8 @@ import (
 // TestStaleReadsOfFollowersAreCaught injects a bug: followers answer linearizable reads from their
 // own state without asking the leader.
 func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
-	code, l, out := runTrial(t, "--through", "nodes", "--nemesis", "pause-one", "--kvorum", buildWithBug(t, "read-follower-own-index"))
+	code, l, out := runTrial(t, "--through", "nodes", "--nemesis", "pause-one", "--kvorum",
+		buildWithBug(t, "read-follower-own-index"))
 	if code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 {
 		t.Errorf("code %d, %s; findings %v", code, l.Verdict, l.Findings)
 	}
@@ -35,8 +36,11 @@ func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
 // The trial must find it with a leader that does not notice that it is isolated. A client stands
 // still once it has sent this leader a write, so there must be many.
 func TestStaleReadsOfIsolatedLeaderAreCaught(t *testing.T) {
-	code, l, _ := runTrial(t, "--through", "nodes", "--time", "30s", "--clients", "300", "--rate", "600", "--nemesis", "mix-lease-cut", "--kvorum", buildWithBug(t, "read-without-round"))
-	if f := l.Nemeses["mix-lease-cut"]; code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 || f.Fired == 0 || f.Fired != f.Proved {
+	code, l, _ := runTrial(t, "--through", "nodes", "--time", "30s", "--clients", "300", "--rate", "600", "--nemesis",
+		"mix-lease-cut", "--kvorum", buildWithBug(t, "read-without-round"))
+	f := l.Nemeses["mix-lease-cut"]
+	if code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 || f.Fired == 0 ||
+		f.Fired != f.Proved {
 		t.Errorf("code %d, %s; findings %v; mix-lease-cut %+v", code, l.Verdict, l.Findings, f)
 	}
 }
@@ -47,7 +51,8 @@ func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
 	program := buildWithBug(t, "raft-commit-by-minority")
 	for range 3 {
 		start := time.Now()
-		code, l, _ := runTrialWith(t, "--nemesis", "kill,pause,partition", "--through", "nodes", "--time", "60s", "--seed", "9001", "--kvorum", program)
+		code, l, _ := runTrialWith(t, "--nemesis", "kill,pause,partition", "--through", "nodes", "--time", "60s",
+			"--seed", "9001", "--kvorum", program)
 		if took := time.Since(start); code != exitViolation || took > 3*time.Minute {
 			t.Errorf("code %d, %s after %s", code, l.Verdict, took)
 		}
@@ -58,7 +63,8 @@ func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
 // reads, also those of whole lists at the end, and of applications that check themselves.
 func findingsBesides(findings []string) []string {
 	return slices.DeleteFunc(slices.Clone(findings), func(f string) bool {
-		return strings.HasPrefix(f, "bounded reads: ") || strings.HasPrefix(f, "stale reads: ") || strings.HasPrefix(f, "list ") || strings.HasPrefix(f, "applications: ") || strings.HasPrefix(f, "set: ")
+		return strings.HasPrefix(f, "bounded reads: ") || strings.HasPrefix(f, "stale reads: ") ||
+			strings.HasPrefix(f, "list ") || strings.HasPrefix(f, "applications: ") || strings.HasPrefix(f, "set: ")
 	})
 }
 

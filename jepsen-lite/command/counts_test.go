@@ -95,7 +95,8 @@ func wantOutages(t *testing.T, l line) {
 		}
 		leaders += o.Faults
 		for way := range l.ways() {
-			if s, measured := o.Ways[way]; !measured || s.Median < leastOutage || s.Median > s.Worst || s.Worst >= l.Seconds-calmAtFirst-1 {
+			s, measured := o.Ways[way]
+			if !measured || s.Median < leastOutage || s.Median > s.Worst || s.Worst >= l.Seconds-calmAtFirst-1 {
 				t.Errorf("%s at a leader, through %s: %+v of %.1f s", o.Nemesis, way, s, l.Seconds)
 			}
 		}

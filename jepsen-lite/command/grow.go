@@ -54,10 +54,21 @@ func (c *growCmd) Run(p *program) error {
 			return err
 		}
 	}
-	config := growth.Config{Program: c.Kvorum, Previous: c.Previous, Out: c.Out, Keys: c.Keys, Clients: c.Clients, ManyClients: c.ManyClients, Baseline: c.Baseline, Runs: c.Runs, Say: p.say}
+	config := growth.Config{
+		Program:     c.Kvorum,
+		Previous:    c.Previous,
+		Out:         c.Out,
+		Keys:        c.Keys,
+		Clients:     c.Clients,
+		ManyClients: c.ManyClients,
+		Baseline:    c.Baseline,
+		Runs:        c.Runs,
+		Say:         p.say,
+	}
 	var rows []measured
 	for _, m := range growth.Measurements() {
-		if len(c.Only) > 0 && !slices.Contains(c.Only, m.Name) || m.Name == growth.Upgrade && c.Previous == "" || p.ctx.Err() != nil {
+		if (len(c.Only) > 0 && !slices.Contains(c.Only, m.Name)) || (m.Name == growth.Upgrade && c.Previous == "") ||
+			p.ctx.Err() != nil {
 			continue
 		}
 		p.say("%s: %s", m.Name, m.What)

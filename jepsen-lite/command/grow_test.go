@@ -31,14 +31,17 @@ func TestExitCodeOfMeasurements(t *testing.T) {
 	if err := writeTable(&table, []measured{good, slow, broken}); err != nil {
 		t.Fatal(err)
 	}
-	if text := table.String(); strings.Count(text, "MISSED") != 1 || strings.Count(text, "FAILED") != 1 || !strings.Contains(text, "at most 1 s") {
+	text := table.String()
+	if strings.Count(text, "MISSED") != 1 || strings.Count(text, "FAILED") != 1 ||
+		!strings.Contains(text, "at most 1 s") {
 		t.Errorf("%s", text)
 	}
 }
 
 func TestUnknownMeasurementIsRefused(t *testing.T) {
 	var said strings.Builder
-	if code := run(t.Context(), []string{"grow", "--only", "nothing"}, &said, &said); code != exitUsage || !strings.Contains(said.String(), "there are split, nodes") {
+	code := run(t.Context(), []string{"grow", "--only", "nothing"}, &said, &said)
+	if code != exitUsage || !strings.Contains(said.String(), "there are split, nodes") {
 		t.Errorf("exit code %d: %s", code, &said)
 	}
 }

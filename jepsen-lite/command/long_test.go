@@ -9,7 +9,8 @@ import (
 
 func TestProcessesPassManyFaults(t *testing.T) {
 	code, l, _ := runTrialWith(t, "--time", "150s", "--through", "haproxy", "--nemesis",
-		"kill-leader,pause-leader,mix-pause-kill,mix-reload-kill,partition-leader,partition-deaf,link-loss,disk-power-cut-all,disk-eio,disk-eio-read,mix-stall-cut")
+		"kill-leader,pause-leader,mix-pause-kill,mix-reload-kill,partition-leader,partition-deaf,link-loss,"+
+			"disk-power-cut-all,disk-eio,disk-eio-read,mix-stall-cut")
 	if code != exitLinearizable {
 		t.Errorf("code %d, %s", code, l.Verdict)
 	}
@@ -18,7 +19,8 @@ func TestProcessesPassManyFaults(t *testing.T) {
 // TestContainersPassManyFaults uses the whole Dockerfile.
 func TestContainersPassManyFaults(t *testing.T) {
 	code, l, _ := runTrialWith(t, "--time", "2m", "--target", "compose", "--nemesis",
-		"kill-leader,pause-leader,slow-leader,partition-leader,partition-deaf,link-loss,unplug-leader,proxy-reload,router-kill,grow-split")
+		"kill-leader,pause-leader,slow-leader,partition-leader,partition-deaf,link-loss,unplug-leader,proxy-reload,"+
+			"router-kill,grow-split")
 	if code != exitLinearizable {
 		t.Errorf("code %d, %s", code, l.Verdict)
 	}

@@ -23,7 +23,8 @@ const (
 	exitUndecided    = 3
 )
 
-const description = `Breaks a real kvorum cluster under the load of its own clients, and says whether what they saw is linearizable.
+const description = `Breaks a real kvorum cluster under the load of its own clients, and says whether what they saw
+is linearizable.
 
     jepsen-lite run                                     # a minute of everything that this host can do
     jepsen-lite run --nemesis kill,pause-leader --time 5m --seed 7
@@ -33,12 +34,12 @@ const description = `Breaks a real kvorum cluster under the load of its own clie
 
 Exit codes:
   0  linearizable
-  1  violation: of linearizability, by the search or by the order in which the shards executed everything; or of another promise: a node
-     ended unasked, did not come back or did not end well, a shard had no leader for a minute, replicas hold different states, a disk
-     lacks what was executed, a list lost an element, a weak read broke its bound
-  2  wrong usage, not possible here, or the cluster did not start: no clients were let loose, and there is no last line
-  3  undecided or interrupted, the search finds no order where the replay has one (one of the checkers has a bug), too few writes or
-     reads, a nemesis that is not known to have taken effect, or a directory that could not be written whole`
+  1  violation: the history is not linearizable, or another guarantee is broken. For example, a node crashed or did
+     not restart, a shard had no leader for a minute, replicas differ, a disk lacks an executed write, a listing lost
+     an element, or a bounded read was too old
+  2  wrong usage, the run is not possible on this host, or the cluster did not start
+  3  undecided or interrupted. For example, the two checkers disagree, there were too few operations, a fault is not
+     known to have taken effect, or the output directory could not be written`
 
 type commands struct {
 	Run     runCmd     `cmd:"" help:"Run one trial of a fresh cluster."`

@@ -18,7 +18,12 @@ type nemesesCmd struct {
 func (c *nemesesCmd) Run(p *program) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "FAMILY\tNAME\tNEEDS\tWHAT")
-	place := nemesis.Environment{Containers: c.Target == trial.Compose, ThroughProxy: true, Nodes: nodes, Rules: nemesis.RulesAsked()}
+	place := nemesis.Environment{
+		Containers:   c.Target == trial.Compose,
+		ThroughProxy: true,
+		Nodes:        nodes,
+		Rules:        nemesis.RulesAsked(),
+	}
 	for _, family := range nemesis.Families() {
 		for _, n := range nemesis.List() {
 			if n.Family != family {

@@ -70,7 +70,8 @@ func runTrialWith(t *testing.T, args ...string) (code int, l line, out string) {
 // wantGood checks the output and the files of a run without violations.
 func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 	t.Helper()
-	if code != exitLinearizable || l.Verdict != "linearizable" || !slices.Equal(l.DecidedBy, []string{"search", "replay"}) {
+	if code != exitLinearizable || l.Verdict != "linearizable" ||
+		!slices.Equal(l.DecidedBy, []string{"search", "replay"}) {
 		t.Errorf("code %d, %s by %v: %v %v", code, l.Verdict, l.DecidedBy, l.Findings, l.Doubts)
 	}
 	if l.Target != "processes" || l.Writes == 0 || l.Appends == 0 || l.WeakReads == 0 || l.Longest.Seconds <= 0 {
@@ -86,7 +87,10 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 			t.Errorf("%s: fired %d times, proved %d", name, f.Fired, f.Proved)
 		}
 	}
-	for _, name := range []string{"schedule.json", "result.json", "history.jsonl", "commits.jsonl", "logs/n3.log", "report/index.html", "viewer.html"} {
+	for _, name := range []string{
+		"schedule.json", "result.json", "history.jsonl", "commits.jsonl", "logs/n3.log", "report/index.html",
+		"viewer.html",
+	} {
 		if info, err := os.Stat(filepath.Join(out, name)); err != nil || info.Size() == 0 {
 			t.Errorf("%s: missing or empty (%v)", name, err)
 		}
@@ -100,7 +104,9 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 		t.Fatal(err)
 	}
 	page = append(page, viewer...)
-	for _, word := range append([]string{"leads shard", "in term", `href="../logs/n3.log"`, `href="../viewer.html"`}, injected...) {
+	for _, word := range append([]string{
+		"leads shard", "in term", `href="../logs/n3.log"`, `href="../viewer.html"`,
+	}, injected...) {
 		if !bytes.Contains(page, []byte(word)) {
 			t.Errorf("the report does not show %q", word)
 		}
@@ -114,7 +120,8 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 // must find that the history is linearizable.
 func TestCorrectClusterPasses(t *testing.T) {
 	injected := []string{"kill-leader", "partition-leader", "disk-power-cut-all"}
-	code, l, out := runTrial(t, "--through", "haproxy", "--time", "26s", "--rate", "100", "--nemesis", strings.Join(injected, ","))
+	code, l, out := runTrial(t, "--through", "haproxy", "--time", "26s", "--rate", "100", "--nemesis",
+		strings.Join(injected, ","))
 	wantGood(t, code, l, out, injected...)
 }
 

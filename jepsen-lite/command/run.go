@@ -101,12 +101,15 @@ func (c *runCmd) checkFlags() error {
 	case c.Time < 5*time.Second || c.Time > 24*time.Hour:
 		return fmt.Errorf("--time %s: give at least 5s and at most 24h", c.Time)
 	case c.Rate < leastRate || c.Clients < shards || c.Clients > 1000:
-		return fmt.Errorf("--rate must be at least %d, --clients %d to 1000: one for each shard at least", leastRate, shards)
+		return fmt.Errorf("--rate must be at least %d, --clients %d to 1000: one for each shard at least",
+			leastRate, shards)
 	case c.Nodes < nodes || c.Nodes > 7:
 		return fmt.Errorf("--nodes %d: give 3 to 7", c.Nodes)
 	case c.Nodes > cluster.ComposeNodesMost && c.Target == trial.Compose:
-		return fmt.Errorf("--nodes %d needs --target processes: docker-compose.yml has %d", c.Nodes, cluster.ComposeNodesMost)
-	case c.Target == trial.Compose && (c.Through == trial.ThroughNodes || c.TLS || c.HAProxy != "" || len(c.ServeFlags) > 0):
+		return fmt.Errorf("--nodes %d needs --target processes: docker-compose.yml has %d",
+			c.Nodes, cluster.ComposeNodesMost)
+	case c.Target == trial.Compose &&
+		(c.Through == trial.ThroughNodes || c.TLS || c.HAProxy != "" || len(c.ServeFlags) > 0):
 		return errors.New("--target compose is docker-compose.yml as it is: through HAProxy, with its own flags")
 	}
 	return nil
@@ -138,7 +141,18 @@ func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 		return config, errors.New("--haproxy needs --through haproxy: with --through nodes nothing stands in front")
 	}
 	config = trial.Config{
-		Target: c.Target, Seed: c.Seed, Time: c.Time, Rate: c.Rate, Clients: c.Clients, Through: c.Through, TLS: c.TLS, Program: c.Kvorum, Flags: c.ServeFlags, Out: c.Out, Shards: shards, Nodes: c.Nodes,
+		Target:  c.Target,
+		Seed:    c.Seed,
+		Time:    c.Time,
+		Rate:    c.Rate,
+		Clients: c.Clients,
+		Through: c.Through,
+		TLS:     c.TLS,
+		Program: c.Kvorum,
+		Flags:   c.ServeFlags,
+		Out:     c.Out,
+		Shards:  shards,
+		Nodes:   c.Nodes,
 	}
 	if err := c.findFiles(&config); err != nil {
 		return config, err
@@ -156,7 +170,8 @@ func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 		return config, fmt.Errorf("--time %s is too short for a single fault of %s: give it more", c.Time, c.Nemesis)
 	}
 	if name := c.namedWithoutTime(config.NoTime); name != "" {
-		return config, fmt.Errorf("--time %s is too short for %s, which was asked for by name: give it more, or name fewer", c.Time, name)
+		return config, fmt.Errorf(
+			"--time %s is too short for %s, which was asked for by name: give it more, or name fewer", c.Time, name)
 	}
 	if err := testrun.MayBeNew(config.Out, trial.Mark); err != nil {
 		return config, err
@@ -180,7 +195,11 @@ func (c *runCmd) namedWithoutTime(noTime []string) string {
 // This check and the check whether network rules can be written for containers are slow, so each
 // runs at most once and only when it is needed.
 func (c *runCmd) newPlace(p *program, checkout string) (place nemesis.Environment, engine func() error) {
-	place = nemesis.Environment{Containers: c.Target == trial.Compose, ThroughProxy: c.Through == trial.ThroughHAProxy, Nodes: c.Nodes}
+	place = nemesis.Environment{
+		Containers:   c.Target == trial.Compose,
+		ThroughProxy: c.Through == trial.ThroughHAProxy,
+		Nodes:        c.Nodes,
+	}
 	engine = sync.OnceValue(func() error {
 		if !place.Containers {
 			return nil
@@ -234,7 +253,8 @@ func (c *runCmd) findFiles(config *trial.Config) error {
 
 // sayPlan prints what the run will do.
 func (p *program) sayPlan(c trial.Config) {
-	p.say("seed %d: %s, %d clients, %d operations/s through %s, %d faults", c.Seed, c.Time, c.Clients, c.Rate, c.Through, len(c.Schedule.Faults))
+	p.say("seed %d: %s, %d clients, %d operations/s through %s, %d faults",
+		c.Seed, c.Time, c.Clients, c.Rate, c.Through, len(c.Schedule.Faults))
 	for _, s := range c.Schedule.Faults {
 		p.say("  %s", s)
 	}
@@ -260,7 +280,8 @@ func (p *program) sayResult(c trial.Config, r *trial.Result) error {
 		p.say("  doubt: %s", d)
 	}
 	for name, why := range r.BeyondRaft {
-		p.say("  beyond what Raft promises: %s: %s. A violation was to be expected, and is none of the program's", name, why)
+		p.say("  beyond what Raft promises: %s: %s. A violation was to be expected, and is none of the program's",
+			name, why)
 	}
 	if r.Caught != nil {
 		p.say("  caught %.1f s after the clients began, by %s", r.Caught.Seconds, r.Caught.By)
@@ -276,7 +297,8 @@ func (p *program) sayResult(c trial.Config, r *trial.Result) error {
 		}
 	}
 	p.say("see the trace viewer: %s", filepath.Join(c.Out, traceviewer.File))
-	p.say("%s: %d operations, %d writes acknowledged, longest %.2f s without service (shard %d); see %s", r.Verdict, r.Report.Operations, r.Writes,
+	p.say("%s: %d operations, %d writes acknowledged, longest %.2f s without service (shard %d); see %s",
+		r.Verdict, r.Report.Operations, r.Writes,
 		r.Longest.Seconds, r.Longest.Shard, filepath.Join(c.Out, trial.ReportDirectory, "index.html"))
 	line, err := json.Marshal(r)
 	if err != nil {

@@ -21,7 +21,9 @@ func TestWrongUsageIsRefusedBeforeTheStart(t *testing.T) {
 	t.Chdir("../..") // the default directory would be created here
 	t.Setenv("DOCKER_HOST", "unix:///nonexistent")
 	foreign, earlier := t.TempDir(), t.TempDir() // a directory of unknown origin, and one of an earlier run
-	for _, name := range []string{filepath.Join(foreign, "precious"), filepath.Join(earlier, trial.Mark), filepath.Join(earlier, "precious")} {
+	for _, name := range []string{
+		filepath.Join(foreign, "precious"), filepath.Join(earlier, trial.Mark), filepath.Join(earlier, "precious"),
+	} {
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +59,8 @@ func TestWrongUsageIsRefusedBeforeTheStart(t *testing.T) {
 		{"nonsense", "unexpected argument"},
 	} {
 		var out, err bytes.Buffer
-		if code := run(t.Context(), strings.Fields(c.args), &out, &err); code != exitUsage || !strings.Contains(err.String(), c.want) {
+		code := run(t.Context(), strings.Fields(c.args), &out, &err)
+		if code != exitUsage || !strings.Contains(err.String(), c.want) {
 			t.Errorf("jepsen-lite %s: code %d, want %d and %q:\n%s", c.args, code, exitUsage, c.want, err.String())
 		}
 	}
@@ -81,7 +84,8 @@ func TestContainersWithoutNftablesHaveNoPartitions(t *testing.T) {
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	c := runCmd{Target: trial.Compose, Nemesis: "all", Time: 600e9, Rate: leastRate, Clients: 3, Nodes: nodes}
 	config, err := c.plan(withoutOutput(t))
-	if err != nil || !strings.Contains(config.LeftOut["partition-one"], "knows no nft") || config.LeftOut["link-loss"] == "" || config.LeftOut["kill-one"] != "" {
+	if err != nil || !strings.Contains(config.LeftOut["partition-one"], "knows no nft") ||
+		config.LeftOut["link-loss"] == "" || config.LeftOut["kill-one"] != "" {
 		t.Errorf("%v, left out %v", err, config.LeftOut)
 	}
 	c.Nemesis = "link-loss"
@@ -105,11 +109,20 @@ func TestRunWithoutHAProxyGoesToTheNodes(t *testing.T) {
 	t.Setenv("HAPROXY", "nowhere")
 	for _, args := range []string{"run --through haproxy", "run --through haproxy --nemesis proxy"} {
 		var out, err bytes.Buffer
-		if code := run(t.Context(), strings.Fields(args), &out, &err); code != exitUsage || !strings.Contains(err.String(), "not installed") {
+		code := run(t.Context(), strings.Fields(args), &out, &err)
+		if code != exitUsage || !strings.Contains(err.String(), "not installed") {
 			t.Errorf("%s: code %d\n%s", args, code, &err)
 		}
 	}
-	c := runCmd{Target: trial.Processes, Nemesis: "all", Time: 600e9, Rate: leastRate, Clients: 3, Nodes: nodes, Kvorum: program}
+	c := runCmd{
+		Target:  trial.Processes,
+		Nemesis: "all",
+		Time:    600e9,
+		Rate:    leastRate,
+		Clients: 3,
+		Nodes:   nodes,
+		Kvorum:  program,
+	}
 	config, err := c.plan(withoutOutput(t))
 	if err != nil || config.Through != trial.ThroughNodes || config.LeftOut["proxy-kill"] == "" {
 		t.Errorf("%v: through %s, left out %v", err, config.Through, config.LeftOut)
@@ -120,7 +133,8 @@ func TestRunWithoutHAProxyGoesToTheNodes(t *testing.T) {
 		}
 	}
 	var out, problems bytes.Buffer
-	if code := run(t.Context(), []string{"nemeses"}, &out, &problems); code != 0 || !strings.Contains(out.String(), "not here: it needs HAProxy") {
+	code := run(t.Context(), []string{"nemeses"}, &out, &problems)
+	if code != 0 || !strings.Contains(out.String(), "not here: it needs HAProxy") {
 		t.Errorf("code %d\n%s%s", code, &out, &problems)
 	}
 }
@@ -173,7 +187,8 @@ func TestNemesesOfContainersAreListed(t *testing.T) {
 		t.Errorf("of processes:\n%s", text)
 	}
 	text := list("--target", "compose")
-	if strings.Contains(text, unplugs) || !strings.Contains(text, "(not here: it needs --target processes)") || strings.Count(text, engine) != 1 {
+	if strings.Contains(text, unplugs) || !strings.Contains(text, "(not here: it needs --target processes)") ||
+		strings.Count(text, engine) != 1 {
 		t.Errorf("of containers:\n%s", text)
 	}
 }
@@ -181,7 +196,11 @@ func TestNemesesOfContainersAreListed(t *testing.T) {
 // TestUnwrittenFileIsReported checks that a file that could not be written is reported with every
 // verdict, and before it.
 func TestUnwrittenFileIsReported(t *testing.T) {
-	for v, want := range map[trial.Verdict]int{trial.Linearizable: exitUndecided, trial.Violation: exitViolation, trial.Vacuous: exitUndecided} {
+	for v, want := range map[trial.Verdict]int{
+		trial.Linearizable: exitUndecided,
+		trial.Violation:    exitViolation,
+		trial.Vacuous:      exitUndecided,
+	} {
 		var out, text bytes.Buffer
 		p := &program{ctx: t.Context(), stdout: &out, stderr: &text}
 		err := p.end(trial.Config{}, &trial.Result{Verdict: v}, errors.New("no space left on device"))
@@ -189,7 +208,8 @@ func TestUnwrittenFileIsReported(t *testing.T) {
 		if !errors.As(err, &verdict) || verdict.Code != want {
 			t.Errorf("%s: %v, want code %d", v, err, want)
 		}
-		told, judged := strings.Index(text.String(), "no space left on device"), strings.Index(text.String(), string(v)+": ")
+		told := strings.Index(text.String(), "no space left on device")
+		judged := strings.Index(text.String(), string(v)+": ")
 		if told < 0 || judged < told || !strings.Contains(out.String(), `"verdict":"`+string(v)+`"`) {
 			t.Errorf("%s:\n%s%s", v, &text, &out)
 		}
@@ -197,7 +217,14 @@ func TestUnwrittenFileIsReported(t *testing.T) {
 }
 
 func TestExitCodes(t *testing.T) {
-	for v, want := range map[trial.Verdict]int{trial.Linearizable: 0, trial.Violation: 1, trial.Undecided: 3, trial.Vacuous: 3, trial.Unproved: 3, "error": 3} {
+	for v, want := range map[trial.Verdict]int{
+		trial.Linearizable: 0,
+		trial.Violation:    1,
+		trial.Undecided:    3,
+		trial.Vacuous:      3,
+		trial.Unproved:     3,
+		"error":            3,
+	} {
 		got := 0
 		if err, failed := exitOf(v).(cli.ExitError); failed {
 			got = err.Code

@@ -112,7 +112,8 @@ func (p *startedProgram) endBy(t *testing.T, s syscall.Signal) {
 
 func TestSignalEndsARunWithStoppedNodes(t *testing.T) {
 	node := filepath.Join(t.TempDir(), "kvorum")
-	check(t, os.WriteFile(node, []byte("#!/bin/sh\necho a node stops >>\"$"+runsMain+"/../log\"\nkill -STOP $$\n"), 0o755))
+	check(t,
+		os.WriteFile(node, []byte("#!/bin/sh\necho a node stops >>\"$"+runsMain+"/../log\"\nkill -STOP $$\n"), 0o755))
 	for _, command := range []string{"run --through nodes --nemesis none", "grow"} {
 		for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 			p := startProgram(t, append(strings.Fields(command), "--kvorum", node)...)

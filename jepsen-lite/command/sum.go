@@ -37,7 +37,8 @@ func (c *sumCmd) Run(p *program) error {
 			missing = errors.Join(missing, err)
 			continue
 		}
-		p.say("%s: %s by %v, seed %d, %.0f s, %d writes acknowledged", directory, f.Verdict, f.DecidedBy, f.Seed, f.Seconds, f.Writes)
+		p.say("%s: %s by %v, seed %d, %.0f s, %d writes acknowledged",
+			directory, f.Verdict, f.DecidedBy, f.Seed, f.Seconds, f.Writes)
 		if f.NoReplay != "" {
 			p.say("  no replay: %s", f.NoReplay)
 		}

@@ -29,7 +29,9 @@ const (
 func Anomalies() []Anomaly {
 	all := []Anomaly{Internal, AbortedRead, IntermediateRead, UnwrittenRead, DuplicateWrite, IncompatibleOrder}
 	for _, suffix := range []Anomaly{"", realTimeSuffix} {
-		for _, a := range []Anomaly{WriteCycle, InformationCycle, LostUpdate, SingleAnti, NonadjacentAnti, AntiCycle, UnexplainedCycle} {
+		for _, a := range []Anomaly{
+			WriteCycle, InformationCycle, LostUpdate, SingleAnti, NonadjacentAnti, AntiCycle, UnexplainedCycle,
+		} {
 			if a != LostUpdate || suffix == "" {
 				all = append(all, a+suffix)
 			}
@@ -46,11 +48,13 @@ func (a Anomaly) Explain() string {
 	}
 	switch a {
 	case Internal:
-		return "A transaction contradicts itself: it did not see its own write, or read a key twice with different results."
+		return "A transaction contradicts itself: it did not see its own write, or read a key twice with " +
+			"different results."
 	case AbortedRead:
 		return "A transaction read a value whose transaction was not applied."
 	case IntermediateRead:
-		return "A transaction read a value that its writer replaced before it ended, so nobody else should have seen it."
+		return "A transaction read a value that its writer replaced before it ended, " +
+			"so nobody else should have seen it."
 	case UnwrittenRead:
 		return "A transaction read a value that nobody wrote."
 	case DuplicateWrite:
@@ -82,5 +86,6 @@ func explainRealTime(base Anomaly) string {
 	case SingleAnti:
 		return "A read was stale: it missed a write that had ended before the read began."
 	}
-	return "The transactions have an order that explains what they read, but it contradicts real time: one that had ended would have to come after one that began later."
+	return "The transactions have an order that explains what they read, but it contradicts real time: " +
+		"one that had ended would have to come after one that began later."
 }

@@ -9,7 +9,16 @@ import (
 
 // long is a history with many transactions: up to 32 overlap, and 2 % have no reply.
 func long(m Model, defects ...defect) History {
-	e := execution{model: m, draw: rand.New(rand.NewPCG(1, 0)).IntN, transactions: 100_000, operations: 6, keys: 50, overlap: 16, lost: 2, defects: defects}
+	e := execution{
+		model:        m,
+		draw:         rand.New(rand.NewPCG(1, 0)).IntN,
+		transactions: 100_000,
+		operations:   6,
+		keys:         50,
+		overlap:      16,
+		lost:         2,
+		defects:      defects,
+	}
 	if m == Lists {
 		e.keys = 5_000 // so that lists stay short
 	}
@@ -22,8 +31,11 @@ func BenchmarkCheck(b *testing.B) {
 		defects []defect
 		want    Verdict
 	}{
-		{Revisions, nil, StrictlySerializable}, {Lists, nil, StrictlySerializable}, {Registers, nil, StrictlySerializable},
-		{Revisions, []defect{staleRead}, Violation}, {Registers, []defect{staleRead}, Violation},
+		{Revisions, nil, StrictlySerializable},
+		{Lists, nil, StrictlySerializable},
+		{Registers, nil, StrictlySerializable},
+		{Revisions, []defect{staleRead}, Violation},
+		{Registers, []defect{staleRead}, Violation},
 	} {
 		h := long(c.model, c.defects...)
 		b.Run(fmt.Sprintf("%s/%s", c.model, c.want), func(b *testing.B) {

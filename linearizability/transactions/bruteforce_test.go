@@ -83,13 +83,24 @@ func TestAgainstBruteForce(t *testing.T) {
 		verdicts := map[Verdict]int{}
 		for seed := range uint64(runs) {
 			draw := rand.New(rand.NewPCG(seed, 1)).IntN
-			e := execution{model: m, draw: draw, transactions: 2 + draw(5), operations: 3, keys: 2, overlap: draw(4), lost: 10, deletes: 10 * draw(2)}
+			e := execution{
+				model:        m,
+				draw:         draw,
+				transactions: 2 + draw(5),
+				operations:   3,
+				keys:         2,
+				overlap:      draw(4),
+				lost:         10,
+				deletes:      10 * draw(2),
+			}
 			e.defects = []defect{[]defect{staleRead, lostWrite, dirtyWrite, lateWrite}[draw(4)]}
 			h := e.run()
 			r := Check(h)
 			verdicts[r.Verdict]++
-			if correct := bruteForce(h); correct && r.Verdict == Violation || !correct && r.Verdict == StrictlySerializable {
-				t.Fatalf("%s, seed %d, %s: the verdict is %s, but an order exists: %v\n%s", m, seed, e.defects, r.Verdict, correct, text(t, h, r))
+			correct := bruteForce(h)
+			if (correct && r.Verdict == Violation) || (!correct && r.Verdict == StrictlySerializable) {
+				t.Fatalf("%s, seed %d, %s: the verdict is %s, but an order exists: %v\n%s",
+					m, seed, e.defects, r.Verdict, correct, text(t, h, r))
 			}
 		}
 		t.Logf("%s: %v", m, verdicts)
@@ -112,7 +123,12 @@ func TestStoreThatForgetsEverything(t *testing.T) {
 			at := int64(2 * i)
 			h.Transactions = append(h.Transactions,
 				Transaction{Call: at, Return: at + 1, Outcome: Applied, Operations: []Operation{o}},
-				Transaction{Call: at, Return: at + 1, Outcome: Applied, Operations: []Operation{{Kind: Read, Key: "x", Absent: true}}})
+				Transaction{
+					Call:       at,
+					Return:     at + 1,
+					Outcome:    Applied,
+					Operations: []Operation{{Kind: Read, Key: "x", Absent: true}},
+				})
 		}
 		if r := Check(h); r.Verdict != Violation || r.Counts[SingleAnti+realTimeSuffix] == 0 {
 			t.Errorf("%s: %s: %v", m, r.Verdict, r.Counts)
@@ -125,7 +141,10 @@ func TestStoreThatForgetsEverything(t *testing.T) {
 
 // A group in which the search for the smallest circle takes too long is a violation, too.
 func TestUnexplainedCircles(t *testing.T) {
-	for file, want := range map[string]Anomaly{"testdata/G2-item.jsonl": UnexplainedCycle, "testdata/G-single-realtime.jsonl": UnexplainedCycle + realTimeSuffix} {
+	for file, want := range map[string]Anomaly{
+		"testdata/G2-item.jsonl":           UnexplainedCycle,
+		"testdata/G-single-realtime.jsonl": UnexplainedCycle + realTimeSuffix,
+	} {
 		c := newChecker(readFile(t, file))
 		if c.searchCycles(c.graph(), 0) {
 			t.Errorf("%s: no circle", file)

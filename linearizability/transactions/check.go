@@ -28,7 +28,12 @@ func Check(h History) Report {
 	began := time.Now()
 	c := newChecker(h)
 	if err := c.usable(); err != nil {
-		return Report{Verdict: Undecided, Transactions: len(h.Transactions), Reasons: []string{err.Error()}, Elapsed: time.Since(began)}
+		return Report{
+			Verdict:      Undecided,
+			Transactions: len(h.Transactions),
+			Reasons:      []string{err.Error()},
+			Elapsed:      time.Since(began),
+		}
 	}
 	if g := c.graph(); c.searchCycles(g, maxSearchSteps) {
 		c.findOrder(g)
@@ -40,7 +45,13 @@ func Check(h History) Report {
 
 func newChecker(h History) *checker {
 	n := len(h.Transactions)
-	return &checker{model: h.Model, history: h.Transactions, seen: make([]bool, n), reads: make([][]state, n), wrote: make([][]state, n)}
+	return &checker{
+		model:   h.Model,
+		history: h.Transactions,
+		seen:    make([]bool, n),
+		reads:   make([][]state, n),
+		wrote:   make([][]state, n),
+	}
 }
 
 // graph determines which versions were read and in which order they were written, and derives the

@@ -10,7 +10,15 @@ import (
 // then those that involve reads, and finally those that involve real time. limit is the maximum
 // number of steps for each of these searches.
 func (c *checker) searchCycles(g *graph, limit int) bool {
-	s := &cycleSearch{c: c, g: g, limit: limit, reported: make([]bool, g.transactions), group: make([]int32, g.transactions), from: make([]int32, g.transactions), visit: make([]int32, g.transactions)}
+	s := &cycleSearch{
+		c:        c,
+		g:        g,
+		limit:    limit,
+		reported: make([]bool, g.transactions),
+		group:    make([]int32, g.transactions),
+		from:     make([]int32, g.transactions),
+		visit:    make([]int32, g.transactions),
+	}
 	none := true
 	for _, most := range []Dependency{WriteWrite, WriteRead, ReadWrite, RealTime} {
 		s.steps = 0
@@ -140,7 +148,9 @@ func (s *cycleSearch) reportUnexplained(group []int32, most Dependency) {
 		s.reported[t] = true
 	}
 	s.c.found.add(s.c, a, group[:1], func(name names) string {
-		return fmt.Sprintf("%s and %d other transactions depend on each other in circles, which are too many to find the smallest one", name(group[0]), len(group)-1)
+		return fmt.Sprintf(
+			"%s and %d other transactions depend on each other in circles, which are too many to find the smallest one",
+			name(group[0]), len(group)-1)
 	})
 }
 

@@ -151,9 +151,14 @@ func models() []Model { return []Model{Revisions, Lists, Registers} }
 func TestCorrectExecutionsAreAccepted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := execution{
-			model: rapid.SampledFrom(models()).Draw(t, "model"), draw: func(n int) int { return rapid.IntRange(0, n-1).Draw(t, "draw") },
-			transactions: rapid.IntRange(1, 40).Draw(t, "transactions"), operations: 4, keys: 3, overlap: rapid.IntRange(0, 6).Draw(t, "overlap"),
-			lost: rapid.IntRange(0, 20).Draw(t, "lost"), deletes: 10,
+			model:        rapid.SampledFrom(models()).Draw(t, "model"),
+			draw:         func(n int) int { return rapid.IntRange(0, n-1).Draw(t, "draw") },
+			transactions: rapid.IntRange(1, 40).Draw(t, "transactions"),
+			operations:   4,
+			keys:         3,
+			overlap:      rapid.IntRange(0, 6).Draw(t, "overlap"),
+			lost:         rapid.IntRange(0, 20).Draw(t, "lost"),
+			deletes:      10,
 		}
 		h := e.run()
 		if r := Check(h); r.Verdict == Violation {
@@ -175,7 +180,8 @@ func TestCorrectExecutionsAreDecided(t *testing.T) {
 			e := e
 			e.draw = rand.New(rand.NewPCG(seed, 0)).IntN
 			if r := Check(e.run()); r.Verdict != StrictlySerializable {
-				t.Errorf("%s, %d overlap, seed %d: %s: %v %+v", e.model, e.overlap, seed, r.Verdict, r.Reasons, r.Findings)
+				t.Errorf("%s, %d overlap, seed %d: %s: %v %+v",
+					e.model, e.overlap, seed, r.Verdict, r.Reasons, r.Findings)
 			}
 		}
 	}

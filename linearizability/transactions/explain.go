@@ -11,16 +11,19 @@ import (
 // explain says why one transaction comes before another one.
 func (c *checker) explain(e edge, name names) string {
 	if e.kind == RealTime {
-		return fmt.Sprintf("%s ended before %s began (%s earlier)", name(e.from), name(e.to), format.RoundTo3(time.Duration(c.history[e.to].Call-c.history[e.from].Return)))
+		return fmt.Sprintf("%s ended before %s began (%s earlier)",
+			name(e.from), name(e.to), format.RoundTo3(time.Duration(c.history[e.to].Call-c.history[e.from].Return)))
 	}
 	k := c.keys[e.key]
 	switch e.kind {
 	case WriteRead:
 		return fmt.Sprintf("%s %s, which %s read", name(e.from), c.made(k, e.earlier), name(e.to))
 	case WriteWrite:
-		return fmt.Sprintf("%s %s, and later %s %s%s", name(e.from), c.made(k, e.earlier), name(e.to), c.made(k, e.later), e.why.text())
+		return fmt.Sprintf("%s %s, and later %s %s%s",
+			name(e.from), c.made(k, e.earlier), name(e.to), c.made(k, e.later), e.why.text())
 	}
-	return fmt.Sprintf("%s %s: it did not see that %s %s%s", name(e.from), c.sawVersion(k, e.from), name(e.to), c.made(k, e.later), e.why.text())
+	return fmt.Sprintf("%s %s: it did not see that %s %s%s",
+		name(e.from), c.sawVersion(k, e.from), name(e.to), c.made(k, e.later), e.why.text())
 }
 
 // label says in a few words why one transaction comes before another one. It is for an arrow that
@@ -118,7 +121,8 @@ func assign(key, value string) string { return show(key) + "=" + show(value) }
 // show gives a key or value as it is, or in quotes if it could be misread.
 func show(s string) string {
 	plain := s != "" && len(s) <= format.MaxShown && strings.IndexFunc(s, func(r rune) bool {
-		return !(r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || strings.ContainsRune("-_:./", r))
+		return !((r >= '0' && r <= '9') || (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') ||
+			strings.ContainsRune("-_:./", r))
 	}) < 0
 	if plain {
 		return s

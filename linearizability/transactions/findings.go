@@ -45,7 +45,13 @@ func (f *findings) addCircle(c *checker, a Anomaly, circle []edge) {
 	finding := Finding{Anomaly: a, Transactions: order}
 	first := slices.Index(involved, int32(order[0])) // T1 comes first
 	for _, e := range slices.Concat(circle[first:], circle[:first]) {
-		step := Step{From: slices.Index(order, int(e.from)), To: slices.Index(order, int(e.to)), Kind: e.kind, Text: c.explain(e, name), Label: c.label(e, name)}
+		step := Step{
+			From:  slices.Index(order, int(e.from)),
+			To:    slices.Index(order, int(e.to)),
+			Kind:  e.kind,
+			Text:  c.explain(e, name),
+			Label: c.label(e, name),
+		}
 		if e.kind != RealTime {
 			step.Key = c.keys[e.key].name
 		}

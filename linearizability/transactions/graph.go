@@ -26,7 +26,9 @@ type graph struct {
 	begin        []int32 // transaction -> index of its first edge; an extra last element marks the end
 	moment       []int32 // transaction -> moment of its end, -1 if it did not take effect
 	called       []int32 // transactions in order of their calls
-	calledAt     []int32 // moment -> index in called of the first transaction called after it; an extra last element marks the end
+	// moment -> index in called of the first transaction called after it; an extra last element
+	// marks the end
+	calledAt []int32
 }
 
 // dependencies makes the graph from what was read and from the order of versions.
@@ -49,7 +51,9 @@ func (c *checker) dependencies() *graph {
 		free[e.from]++
 	}
 	for t := range c.history {
-		slices.SortStableFunc(g.edgesOf(int32(t)), func(a, b edge) int { return cmp.Or(cmp.Compare(a.needs, b.needs), cmp.Compare(a.kind, b.kind)) })
+		slices.SortStableFunc(g.edgesOf(int32(t)), func(a, b edge) int {
+			return cmp.Or(cmp.Compare(a.needs, b.needs), cmp.Compare(a.kind, b.kind))
+		})
 	}
 	c.moments(g)
 	return g

@@ -42,7 +42,13 @@ type operationJSON struct {
 }
 
 func encode(t Transaction, m Model) transactionJSON {
-	j := transactionJSON{Client: t.Client, Node: t.Node, Call: &t.Call, Outcome: t.Outcome, Operations: make([]operationJSON, 0, len(t.Operations))}
+	j := transactionJSON{
+		Client:     t.Client,
+		Node:       t.Node,
+		Call:       &t.Call,
+		Outcome:    t.Outcome,
+		Operations: make([]operationJSON, 0, len(t.Operations)),
+	}
 	if t.Outcome != Unknown {
 		j.Return = &t.Return
 	}
@@ -79,7 +85,14 @@ func decode(text []byte) (t Transaction, err error) {
 	if in.Call == nil {
 		return t, errors.New("call is missing: when the transaction was called, in nanoseconds")
 	}
-	t = Transaction{Client: in.Client, Node: in.Node, Call: *in.Call, Return: NoReturn, Outcome: in.Outcome, Operations: make([]Operation, len(in.Operations))}
+	t = Transaction{
+		Client:     in.Client,
+		Node:       in.Node,
+		Call:       *in.Call,
+		Return:     NoReturn,
+		Outcome:    in.Outcome,
+		Operations: make([]Operation, len(in.Operations)),
+	}
 	if in.Return != nil {
 		t.Return = *in.Return
 	}

@@ -63,8 +63,10 @@ const (
 	byOverwrite                 // a transaction read the earlier one and wrote the later one
 	byBeginning                 // the earlier one is the initial version
 	byNeighbors                 // the earlier one ends the chain, whose versions directly follow the initial version
-	byTime                      // a transaction that read or wrote the earlier one ended before one that read or wrote the later one began
-	byAtomicity                 // a transaction read the later one, and also saw other writes of the earlier one's writer
+	// a transaction that read or wrote the earlier one ended before one that read or wrote the
+	// later one began
+	byTime
+	byAtomicity // a transaction read the later one, and also saw other writes of the earlier one's writer
 )
 
 // state is one version of one key.
@@ -160,7 +162,8 @@ func (c *checker) readWrite(k *key, w, t, at int32) {
 		})
 	case c.history[writer].Outcome == NotApplied:
 		c.found.add(c, AbortedRead, []int32{writer, t}, func(name names) string {
-			return fmt.Sprintf("%s %s, which %s wrote, but %s was not applied", name(t), c.did(read), name(writer), name(writer))
+			return fmt.Sprintf("%s %s, which %s wrote, but %s was not applied",
+				name(t), c.did(read), name(writer), name(writer))
 		})
 	case from.replaced:
 		c.found.add(c, IntermediateRead, []int32{writer, t}, func(name names) string {
@@ -179,7 +182,8 @@ func (c *checker) readVersion(k *key, v, t int32) {
 
 func (c *checker) reportUnwritten(k *key, t, at int32) {
 	c.found.add(c, UnwrittenRead, []int32{t}, func(name names) string {
-		return fmt.Sprintf("%s %s, but nobody wrote that. Each key starts absent: if it had this value before, the history must begin with a write of it", name(t), c.did(c.operation(t, at)))
+		return fmt.Sprintf("%s %s, but nobody wrote that. Each key starts absent: if it had this value before, "+
+			"the history must begin with a write of it", name(t), c.did(c.operation(t, at)))
 	})
 }
 

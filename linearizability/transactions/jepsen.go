@@ -48,7 +48,8 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 		return nil
 	}
 	if !isTransaction(e) {
-		return fmt.Errorf(":f %s is not :txn: only transactions can be checked here", format.EDNShort(e.Members.Get(":f")))
+		return fmt.Errorf(":f %s is not :txn: only transactions can be checked here",
+			format.EDNShort(e.Members.Get(":f")))
 	}
 	i, busy := j.pending[e.Process]
 	if e.Type == ":invoke" {
@@ -57,7 +58,13 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 		}
 		operations, err := j.operations(e.Members.Get(":value"))
 		j.pending[e.Process] = len(j.history.Transactions)
-		j.history.Transactions = append(j.history.Transactions, Transaction{Client: e.Process, Call: e.Time, Return: NoReturn, Outcome: Unknown, Operations: operations})
+		j.history.Transactions = append(j.history.Transactions, Transaction{
+			Client:     e.Process,
+			Call:       e.Time,
+			Return:     NoReturn,
+			Outcome:    Unknown,
+			Operations: operations,
+		})
 		return err
 	}
 	if !busy {
@@ -99,7 +106,8 @@ func (j *jepsen) result(t *Transaction, value any) error {
 	same := len(done) == len(t.Operations)
 	for i := 0; same && i < len(done); i++ {
 		asked := &t.Operations[i]
-		same = asked.Kind == done[i].Kind && asked.Key == done[i].Key && (asked.Kind == Read || asked.Value == done[i].Value)
+		same = asked.Kind == done[i].Kind && asked.Key == done[i].Key &&
+			(asked.Kind == Read || asked.Value == done[i].Value)
 	}
 	if !same {
 		return fmt.Errorf("process %d did not begin the transaction that it ends: %s", t.Client, format.EDNShort(value))
@@ -110,20 +118,25 @@ func (j *jepsen) result(t *Transaction, value any) error {
 
 // errMultiRegister refuses the multi-register histories of Knossos. If their operations were
 // treated as :r and :w, a correct history could look like a violation.
-var errMultiRegister = errors.New(":read and :write inside a transaction (multi-register of Knossos) can't be checked: " +
-	"such histories leave out the initial values and repeat values; use :r and :w if keys start absent and no value is written twice")
+var errMultiRegister = errors.New(
+	":read and :write inside a transaction (multi-register of Knossos) can't be checked: " +
+		"such histories leave out the initial values and repeat values; " +
+		"use :r and :w if keys start absent and no value " +
+		"is written twice")
 
 // operations reads [[:append 5 1] [:r 5 [1 2]]], or the same with :w for registers.
 func (j *jepsen) operations(value any) ([]Operation, error) {
 	list, ok := value.(format.EDNList)
 	if !ok {
-		return nil, fmt.Errorf("the :value of a transaction must be a list such as [[:r 5 nil] [:append 5 1]], not %s", format.EDNShort(value))
+		return nil, fmt.Errorf("the :value of a transaction must be a list such as [[:r 5 nil] [:append 5 1]], not %s",
+			format.EDNShort(value))
 	}
 	operations := make([]Operation, len(list))
 	for i, v := range list {
 		step, ok := v.(format.EDNList)
-		if !ok || len(step) != 3 && (len(step) != 2 || stepName(step[0]) != ":r") {
-			return nil, fmt.Errorf("%s is no operation such as [:r 5 nil], [:w 5 1] or [:append 5 1]", format.EDNShort(v))
+		if !ok || (len(step) != 3 && (len(step) != 2 || stepName(step[0]) != ":r")) {
+			return nil, fmt.Errorf("%s is no operation such as [:r 5 nil], [:w 5 1] or [:append 5 1]",
+				format.EDNShort(v))
 		}
 		o := &operations[i]
 		o.Key = format.EDNText(step[1])

@@ -16,9 +16,31 @@ func TestReadEDN(t *testing.T) {
 {:process 1, :type :info, :f :txn, :value [[:append 5 2]], :time 50, :error :timeout}
 {:process 2, :type :fail, :f :txn, :value [[:append 5 3]], :time 60}`))
 	want := History{Lists, []Transaction{
-		{Client: 0, Call: 10, Return: 40, Outcome: Applied, Operations: []Operation{{Kind: Append, Key: "5", Value: "1"}, {Kind: Read, Key: "5", List: []string{"2", "1"}}, {Kind: Read, Key: ":y", Absent: true}}},
-		{Client: 1, Call: 20, Return: NoReturn, Outcome: Unknown, Operations: []Operation{{Kind: Append, Key: "5", Value: "2"}}},
-		{Client: 2, Call: 30, Return: 60, Outcome: NotApplied, Operations: []Operation{{Kind: Append, Key: "5", Value: "3"}}},
+		{
+			Client:  0,
+			Call:    10,
+			Return:  40,
+			Outcome: Applied,
+			Operations: []Operation{
+				{Kind: Append, Key: "5", Value: "1"},
+				{Kind: Read, Key: "5", List: []string{"2", "1"}},
+				{Kind: Read, Key: ":y", Absent: true},
+			},
+		},
+		{
+			Client:     1,
+			Call:       20,
+			Return:     NoReturn,
+			Outcome:    Unknown,
+			Operations: []Operation{{Kind: Append, Key: "5", Value: "2"}},
+		},
+		{
+			Client:     2,
+			Call:       30,
+			Return:     60,
+			Outcome:    NotApplied,
+			Operations: []Operation{{Kind: Append, Key: "5", Value: "3"}},
+		},
 	}}
 	if err != nil || !reflect.DeepEqual(h, want) {
 		t.Errorf("%v\ngot  %+v\nwant %+v", err, h, want)
@@ -40,7 +62,11 @@ func TestErrorsInEDN(t *testing.T) {
 		{"{:process 0 :type :invoke :f :txn :value 1}", "must be a list"},
 		{"{:process 0 :type :invoke :f :txn :value [[:cas x 1]]}", ":cas is none of :r, :w, :append"},
 		{"{:process 0 :type :invoke :f :txn :value [[:w x]]}", "is no operation"},
-		{"{:process 0 :type :invoke :f :txn :value [[:append x 1] [:r x nil]]}{:process 0 :type :ok :f :txn :value [[:append x 1] [:r x 1]]}", "has list and no value"},
+		{
+			"{:process 0 :type :invoke :f :txn :value [[:append x 1] [:r x nil]]}{:process 0 :type :ok :f :txn " +
+				":value [[:append x 1] [:r x 1]]}",
+			"has list and no value",
+		},
 	} {
 		if _, err := ReadEDN(strings.NewReader(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.text, err, c.want)

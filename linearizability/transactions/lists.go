@@ -78,7 +78,8 @@ func (c *checker) readLists(k *key, reads []listRead) {
 		list := c.operation(r.by, r.at).List
 		if !slices.Equal(list, order[:len(list)]) {
 			c.found.add(c, IncompatibleOrder, []int32{longest.by, r.by}, func(name names) string {
-				return fmt.Sprintf("%s %s, but %s %s: one list must begin with the other", name(longest.by), c.did(c.operation(longest.by, longest.at)), name(r.by), c.did(c.operation(r.by, r.at)))
+				return fmt.Sprintf("%s %s, but %s %s: one list must begin with the other", name(longest.by),
+					c.did(c.operation(longest.by, longest.at)), name(r.by), c.did(c.operation(r.by, r.at)))
 			})
 			continue
 		}
@@ -103,7 +104,8 @@ func (c *checker) writesOfList(k *key, order []string, reader listRead) []int32 
 		switch {
 		case done[element]:
 			c.found.add(c, DuplicateWrite, []int32{reader.by}, func(name names) string {
-				return fmt.Sprintf("%s %s, where %s is twice: the append took effect twice", name(reader.by), c.did(c.operation(reader.by, reader.at)), show(element))
+				return fmt.Sprintf("%s %s, where %s is twice: the append took effect twice",
+					name(reader.by), c.did(c.operation(reader.by, reader.at)), show(element))
 			})
 		case !known:
 			c.reportUnwritten(k, reader.by, reader.at)
@@ -131,7 +133,8 @@ func (c *checker) checkOwnOrder(k *key, writes []int32, reader listRead) {
 		writer := k.writes[w].by
 		if before, ok := latest[writer]; ok && before > w {
 			c.found.add(c, IncompatibleOrder, []int32{writer, reader.by}, func(name names) string {
-				return fmt.Sprintf("%s %s after %s, but %s %s", name(writer), c.did(c.write(k, before)), show(c.write(k, w).Value), name(reader.by), c.did(c.operation(reader.by, reader.at)))
+				return fmt.Sprintf("%s %s after %s, but %s %s", name(writer), c.did(c.write(k, before)),
+					show(c.write(k, w).Value), name(reader.by), c.did(c.operation(reader.by, reader.at)))
 			})
 		}
 		latest[writer] = w

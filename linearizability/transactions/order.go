@@ -16,7 +16,8 @@ import (
 func (c *checker) findOrder(g *graph) {
 	s := newSchedule(c, g)
 	if !s.run() {
-		c.reasons.add("no contradiction was found, but also no order that explains everything: it is not known in which order some versions were made")
+		c.reasons.add("no contradiction was found, but also no order that explains everything: " +
+			"it is not known in which order some versions were made")
 	}
 }
 
@@ -62,7 +63,15 @@ const maxCorrections = 20_000
 
 func newSchedule(c *checker, g *graph) *schedule {
 	n := len(c.history)
-	s := &schedule{c: c, g: g, missing: make([]int32, n), unsure: make([][]int32, n), now: make([][]int32, len(c.keys)), unread: make([][]int32, len(c.keys)), after: map[int32][]int32{}}
+	s := &schedule{
+		c:       c,
+		g:       g,
+		missing: make([]int32, n),
+		unsure:  make([][]int32, n),
+		now:     make([][]int32, len(c.keys)),
+		unread:  make([][]int32, len(c.keys)),
+		after:   map[int32][]int32{},
+	}
 	for i := range g.edges {
 		s.missing[g.edges[i].to]++
 	}
@@ -80,7 +89,8 @@ func newSchedule(c *checker, g *graph) *schedule {
 	}
 	s.used = make([]bool, n)
 	for t := range c.history {
-		if c.history[t].Outcome == Unknown && !c.seen[t] && slices.ContainsFunc(c.history[t].Operations, func(o Operation) bool { return o.Kind == Delete }) {
+		if c.history[t].Outcome == Unknown && !c.seen[t] &&
+			slices.ContainsFunc(c.history[t].Operations, func(o Operation) bool { return o.Kind == Delete }) {
 			s.deletes = append(s.deletes, int32(t))
 		}
 	}

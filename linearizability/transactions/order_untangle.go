@@ -53,7 +53,7 @@ func (s *schedule) turnRound(t int32, certain bool) bool {
 			continue
 		}
 		for _, r := range k.versions[v].readers {
-			if r == t || s.used[r] || certain && !s.mustFollow(r, t) {
+			if r == t || s.used[r] || (certain && !s.mustFollow(r, t)) {
 				continue
 			}
 			if !certain {
@@ -127,7 +127,8 @@ func (s *schedule) mustFollow(t, other int32) bool {
 		for _, earlier := range s.before[t] {
 			add(earlier)
 		}
-		for earlier := s.ended.first(); earlier >= 0 && s.c.ends[earlier] < s.c.history[t].Call; earlier = s.ended.after(earlier) {
+		for earlier := s.ended.first(); earlier >= 0 &&
+			s.c.ends[earlier] < s.c.history[t].Call; earlier = s.ended.after(earlier) {
 			add(earlier)
 		}
 		if found[other] {

@@ -111,7 +111,9 @@ func (c *checker) orderRowsByTime(k *key) {
 	slices.SortStableFunc(rows, func(a, b timedRow) int { return cmp.Compare(a.ended, b.ended) })
 	latest := latestRows(rows)
 	for i, later := range rows {
-		before, _ := slices.BinarySearchFunc(rows, later.began, func(r timedRow, began int64) int { return cmp.Compare(r.ended, began) })
+		before, _ := slices.BinarySearchFunc(rows, later.began, func(r timedRow, began int64) int {
+			return cmp.Compare(r.ended, began)
+		})
 		if before == 0 {
 			continue
 		}
@@ -123,12 +125,14 @@ func (c *checker) orderRowsByTime(k *key) {
 			continue // no other row ended before this one began
 		}
 		add := func(j int) {
-			if j < i || later.ended >= rows[j].began { // if each row precedes the other, a pair in one direction is enough to show that
+			// if each row precedes the other, a pair in one direction is enough to show that
+			if j < i || later.ended >= rows[j].began {
 				k.pairs = append(k.pairs, pair{rows[j].last(), later.versions[0], byTime})
 			}
 		}
 		add(last)
-		for j := before - 1; j >= 0 && rows[j].ended >= rows[last].began; j-- { // the remaining rows precede last, so their pairs follow by transitivity
+		// the remaining rows precede last, so their pairs follow by transitivity
+		for j := before - 1; j >= 0 && rows[j].ended >= rows[last].began; j-- {
 			if j != i && j != last {
 				add(j)
 			}

@@ -58,9 +58,11 @@ type Finding struct {
 type Report struct {
 	Verdict      Verdict
 	Transactions int // in the history
-	Judged       int // transactions checked; the others were not applied, or have an unknown outcome and were never seen
-	Elapsed      time.Duration
-	Start        int64 // first call of the history, nanoseconds; times in texts and pages count from it
+	// transactions checked; the others were not applied, or have an unknown outcome and were never
+	// seen
+	Judged  int
+	Elapsed time.Duration
+	Start   int64 // first call of the history, nanoseconds; times in texts and pages count from it
 
 	// Findings has the most basic anomalies first, and at most MaxFindings of each kind.
 	Findings []Finding
@@ -107,7 +109,8 @@ func (r Report) writeFinding(p *format.Printer, h History, f *Finding) {
 	u := f.unit(h, r.Start)
 	for i, number := range f.Transactions {
 		t := &h.Transactions[number]
-		p.Printf("  T%d %15s .. %15s  client %-4d %-8s %s\n", i+1, u.Time(t.Call-r.Start), t.returnText(u, r.Start), t.Client, format.Clip(t.Node, format.MaxShown), strings.Join(t.did(h.Model), ", "))
+		p.Printf("  T%d %15s .. %15s  client %-4d %-8s %s\n", i+1, u.Time(t.Call-r.Start), t.returnText(u, r.Start),
+			t.Client, format.Clip(t.Node, format.MaxShown), strings.Join(t.did(h.Model), ", "))
 	}
 }
 

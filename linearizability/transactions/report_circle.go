@@ -89,14 +89,16 @@ func drawCircle(h History, f *Finding) *circlePicture {
 func newBox(t *Transaction, number int, m Model, keys map[string]bool) box {
 	b := box{W: boxWidth, Title: t.title(number)}
 	add := func(text string, involved bool) {
-		b.Lines = append(b.Lines, boxText{10, boxTitle + boxLine*float64(len(b.Lines)) + 14, format.Clip(text, maxBoxText), text, involved})
+		b.Lines = append(b.Lines, boxText{
+			10, boxTitle + boxLine*float64(len(b.Lines)) + 14, format.Clip(text, maxBoxText), text, involved,
+		})
 	}
 	left := 0
 	for _, involved := range []bool{true, false} {
 		for i := range t.Operations {
 			o := &t.Operations[i]
 			switch {
-			case keys[o.Key] != involved || o.Kind == Read && t.Outcome != Applied:
+			case keys[o.Key] != involved || (o.Kind == Read && t.Outcome != Applied):
 			case len(b.Lines) == maxBoxLines-1:
 				left++
 			default:

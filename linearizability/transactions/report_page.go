@@ -79,7 +79,9 @@ func writePage(w io.Writer, h History, r Report) error {
 	}
 	for i := range r.Findings[:min(len(r.Findings), maxShownFindings)] {
 		f := &r.Findings[i]
-		p.Findings = append(p.Findings, findingPart{i + 1, f.Anomaly, f.lines(), drawCircle(h, f), drawTimes(h, f, r.Start)})
+		p.Findings = append(p.Findings, findingPart{
+			i + 1, f.Anomaly, f.lines(), drawCircle(h, f), drawTimes(h, f, r.Start),
+		})
 	}
 	p.More = found - len(p.Findings)
 	for _, o := range []Outcome{Applied, NotApplied, Unknown} {

@@ -38,7 +38,13 @@ func TestReportExplainsACircle(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, summary)
 		}
 	}
-	for what, want := range map[string]int{"<rect [^>]*class=\"box\"": 2, "<line [^>]*marker-end": 2, "T2 read its x=1</text>": 1, "did not see T1&#39;s y=1</text>": 1, "<rect [^>]*class=\"applied\"": 2} {
+	for what, want := range map[string]int{
+		"<rect [^>]*class=\"box\"":        2,
+		"<line [^>]*marker-end":           2,
+		"T2 read its x=1</text>":          1,
+		"did not see T1&#39;s y=1</text>": 1,
+		"<rect [^>]*class=\"applied\"":    2,
+	} {
 		if n := len(regexp.MustCompile(what).FindAllString(page, -1)); n != want {
 			t.Errorf("%d times %s, want %d", n, what, want)
 		}
@@ -65,14 +71,22 @@ func TestReportIsSafe(t *testing.T) {
 func TestStepsFormACircle(t *testing.T) {
 	steps := 0
 	for seed := range uint64(200) {
-		e := execution{model: models()[seed%3], draw: rand.New(rand.NewPCG(seed, 4)).IntN, transactions: 40, operations: 4, keys: 3, overlap: 3, defects: []defect{staleRead, lateWrite}}
+		e := execution{
+			model:        models()[seed%3],
+			draw:         rand.New(rand.NewPCG(seed, 4)).IntN,
+			transactions: 40,
+			operations:   4,
+			keys:         3,
+			overlap:      3,
+			defects:      []defect{staleRead, lateWrite},
+		}
 		h := e.run()
 		r := Check(h)
 		for _, f := range r.Findings {
 			for i, s := range f.Steps {
 				steps++
 				next := f.Steps[(i+1)%len(f.Steps)]
-				if s.To != next.From || i == 0 && s.From != 0 || s.Text == "" || s.Label == "" {
+				if s.To != next.From || (i == 0 && s.From != 0) || s.Text == "" || s.Label == "" {
 					t.Fatalf("seed %d: %+v", seed, f)
 				}
 				from, to := h.Transactions[f.Transactions[s.From]], h.Transactions[f.Transactions[s.To]]

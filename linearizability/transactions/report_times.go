@@ -55,7 +55,13 @@ func drawTimes(h History, f *Finding, start int64) timesPicture {
 	p := timesPicture{Width: timesLeft + timesWidth + timesRight}
 	for i, number := range f.Transactions {
 		t := &h.Transactions[number]
-		row := timesPart{Title: t.title(i + 1), X: x(t.Call), Y: timesTop + float64(i)*timesRow, H: timesBar, Class: string(t.Outcome)}
+		row := timesPart{
+			Title: t.title(i + 1),
+			X:     x(t.Call),
+			Y:     timesTop + float64(i)*timesRow,
+			H:     timesBar,
+			Class: string(t.Outcome),
+		}
 		end := float64(timesLeft + timesWidth + timesRight/2)
 		switch t.Outcome {
 		case Unknown:

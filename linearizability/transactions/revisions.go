@@ -59,7 +59,8 @@ func (c *checker) writeOfRevision(k *key, w, t, at int32) (int32, bool) {
 		return same.first, true // the writer wrote the key several times
 	}
 	c.found.add(c, DuplicateWrite, []int32{writer, t}, func(name names) string {
-		return fmt.Sprintf("%s %s, but %s %s: two versions have the same revision", name(writer), c.did(wrote), name(t), c.did(read))
+		return fmt.Sprintf("%s %s, but %s %s: two versions have the same revision",
+			name(writer), c.did(wrote), name(t), c.did(read))
 	})
 	return 0, false
 }
@@ -89,7 +90,9 @@ func (c *checker) writeOfUnknown(k *key, t, at int32) (w int32, ok bool) {
 		return w, true
 	default:
 		c.found.add(c, DuplicateWrite, []int32{from.by, t}, func(name names) string {
-			return fmt.Sprintf("%s wrote %s once, and that was revision %d, but %s read it as revision %d: the write took effect twice",
+			return fmt.Sprintf(
+				"%s wrote %s once, and that was revision %d, but %s read it as revision %d: "+
+					"the write took effect twice",
 				name(from.by), assign(k.name, read.Value), from.revision, name(t), read.Revision)
 		})
 		return 0, false
@@ -97,5 +100,7 @@ func (c *checker) writeOfUnknown(k *key, t, at int32) (w int32, ok bool) {
 }
 
 func (c *checker) notUnique(k *key, value string) {
-	c.reasons.add(fmt.Sprintf("%s was written several times, so nobody can tell whose value was read: each value must be written once", assign(k.name, value)))
+	c.reasons.add(fmt.Sprintf(
+		"%s was written several times, so nobody can tell whose value was read: each value must be written once",
+		assign(k.name, value)))
 }

@@ -90,7 +90,8 @@ func (c *checker) placeAbsentReads(k *key) {
 	unplaced := false // whether there is a deletion that is not in the chain
 	for i := range k.writes {
 		w := &k.writes[i]
-		unplaced = unplaced || w.revision == 0 && c.write(k, int32(i)).Kind == Delete && c.history[w.by].Outcome != NotApplied
+		unplaced = unplaced ||
+			(w.revision == 0 && c.write(k, int32(i)).Kind == Delete && c.history[w.by].Outcome != NotApplied)
 	}
 	if len(deletions) == 1 && !unplaced {
 		for _, t := range k.absent {
@@ -121,7 +122,7 @@ func (c *checker) placeAbsentReads(k *key) {
 			return deletions[i] >= own || began[deletions[i]] > c.history[t].Return
 		}))
 		first := sort.Search(last, func(i int) bool { return ended[deletions[i]+1] >= c.history[t].Call })
-		if unplaced || last-first > 1 && own == len(k.chain) {
+		if unplaced || (last-first > 1 && own == len(k.chain)) {
 			k.unsure = append(k.unsure, t)
 			continue
 		}

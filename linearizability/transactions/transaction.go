@@ -90,11 +90,13 @@ func (m Model) validate() error {
 func (t *Transaction) Validate(m Model) error {
 	switch {
 	case t.Outcome != Applied && t.Outcome != NotApplied && t.Outcome != Unknown:
-		return fmt.Errorf("outcome %s is none of %s, %s, %s", format.Quote(string(t.Outcome)), Applied, NotApplied, Unknown)
+		return fmt.Errorf("outcome %s is none of %s, %s, %s",
+			format.Quote(string(t.Outcome)), Applied, NotApplied, Unknown)
 	case t.Client < 0:
 		return fmt.Errorf("client %d is negative", t.Client)
 	case t.Outcome == Unknown && t.Return != NoReturn:
-		return errors.New("a transaction of unknown outcome has no return: it may take effect at any time after its call")
+		return errors.New(
+			"a transaction of unknown outcome has no return: it may take effect at any time after its call")
 	case t.Outcome != Unknown && t.Return == NoReturn:
 		return fmt.Errorf("outcome %s needs return: when the transaction came back, in nanoseconds", t.Outcome)
 	case t.Return < t.Call:
@@ -106,7 +108,8 @@ func (t *Transaction) Validate(m Model) error {
 			continue // the checker ignores such a read
 		}
 		if err := o.validate(m, t.Outcome); err != nil {
-			return fmt.Errorf("operation %d, %s of %s: %w", i+1, format.Clip(string(o.Kind), format.MaxShown), format.Quote(o.Key), err)
+			return fmt.Errorf("operation %d, %s of %s: %w",
+				i+1, format.Clip(string(o.Kind), format.MaxShown), format.Quote(o.Key), err)
 		}
 	}
 	return nil
@@ -146,14 +149,19 @@ func (o *Operation) validateRevision(m Model, outcome Outcome) error {
 	switch {
 	case m != Revisions:
 		if o.Revision != 0 {
-			return fmt.Errorf("the model %s has no revisions; for a store with revisions begin the file with %s", m, exampleHeader(Revisions))
+			return fmt.Errorf("the model %s has no revisions; for a store with revisions begin the file with %s",
+				m, exampleHeader(Revisions))
 		}
 	case outcome != Applied && o.Revision != 0:
 		return fmt.Errorf("a write with the revision %d was applied, but the outcome is %s", o.Revision, outcome)
 	case outcome == Applied && o.Kind == Write && o.Revision == 0:
-		return fmt.Errorf("a write that was applied needs its revision; for a store without revisions begin the file with %s", exampleHeader(Registers))
+		return fmt.Errorf(
+			"a write that was applied needs its revision; for a store without revisions begin the file with %s",
+			exampleHeader(Registers))
 	case o.Kind == Read && o.Absent != (o.Revision == 0):
-		return fmt.Errorf("revision %d contradicts what was read: an absent key has the revision 0, and all others a greater one", o.Revision)
+		return fmt.Errorf(
+			"revision %d contradicts what was read: an absent key has the revision 0, and all others a greater one",
+			o.Revision)
 	}
 	return nil
 }

@@ -29,7 +29,8 @@ func (c *checker) orderByAtomicity() {
 	if !found {
 		return
 	}
-	latest := make([]struct{ reader, version int32 }, len(c.keys)) // for each key, its most recent reader plus 1, and the version that it read
+	// for each key, its most recent reader plus 1, and the version that it read
+	latest := make([]struct{ reader, version int32 }, len(c.keys))
 	for i := range c.history {
 		t := int32(i)
 		for _, read := range c.reads[t] {

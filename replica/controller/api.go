@@ -76,11 +76,13 @@ func (c *Controller) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	ctx, cancel := context.WithTimeout(ctx, MaxHold)
 	defer cancel()
 	if !c.queue.hold(hold) {
-		return newError(wire.CodeOverloaded, "writes of shard "+c.shardText+" were held for a backup or listing a moment ago: try again")
+		return newError(wire.CodeOverloaded,
+			"writes of shard "+c.shardText+" were held for a backup or listing a moment ago: try again")
 	}
 	if !c.queue.awaitIdle(ctx) {
 		c.queue.release(hold.ID)
-		return newError(wire.CodeOverloaded, "the writes of shard "+c.shardText+" that are under way take too long: try again")
+		return newError(wire.CodeOverloaded,
+			"the writes of shard "+c.shardText+" that are under way take too long: try again")
 	}
 	return nil
 }
@@ -158,7 +160,8 @@ func (c *Controller) CommittedMembers(ctx context.Context) (store.Configuration,
 // IsMember reports whether this replica is in the newest configuration that it knows, and knows a
 // leader. If it returns false, the replica may have been removed from the shard.
 func (c *Controller) IsMember() bool {
-	return c.Leader() != "" && slices.ContainsFunc(c.role.servers(), func(s raft.Server) bool { return string(s.ID) == c.cfg.ID })
+	return c.Leader() != "" &&
+		slices.ContainsFunc(c.role.servers(), func(s raft.Server) bool { return string(s.ID) == c.cfg.ID })
 }
 
 // Members returns the nodes that have a voting replica of the shard, sorted by name, with their

@@ -62,7 +62,9 @@ func BenchmarkReadBesideWrites(b *testing.B) {
 	}
 }
 
-func writeBeside(c *Controller, writers int, pause time.Duration, failed func(error)) (stop chan struct{}, done *sync.WaitGroup) {
+func writeBeside(
+	c *Controller, writers int, pause time.Duration, failed func(error),
+) (stop chan struct{}, done *sync.WaitGroup) {
 	stop, done = make(chan struct{}), &sync.WaitGroup{}
 	for w := range writers {
 		done.Go(func() {

@@ -64,7 +64,8 @@ func (p *commitPoints) run() {
 		if instance == nil || point == nil { // instance is nil while the raft instance is being replaced
 			continue
 		}
-		if r := instance.Raft(); r.CommitIndex() >= point.index || r.CurrentTerm() > point.term || p.fsm.view().Index() >= point.index {
+		r := instance.Raft()
+		if r.CommitIndex() >= point.index || r.CurrentTerm() > point.term || p.fsm.view().Index() >= point.index {
 			p.newest.CompareAndSwap(point, nil)
 			continue
 		}

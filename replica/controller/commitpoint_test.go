@@ -53,7 +53,9 @@ func TestFollowerReadWaitsForMissingEntry(t *testing.T) {
 			}
 			read <- err
 		}()
-		eventually(t, "the follower to hear of the commit", func() bool { return s.nodes[2].commits.newest.Load() != nil })
+		eventually(t, "the follower to hear of the commit", func() bool {
+			return s.nodes[2].commits.newest.Load() != nil
+		})
 		s.logs[2].release()
 		if err := <-read; err != nil {
 			t.Error(err)
@@ -91,7 +93,9 @@ func TestCommitPointNeedsTheSameEntry(t *testing.T) {
 			t.Errorf("%d is committed by a message about another entry there", got)
 		}
 		s.nodes[2].commits.learn(commitPoint{leader: "n0", term: term, index: index})
-		eventually(t, "the point of a deposed leader to be dropped", func() bool { return s.nodes[2].commits.newest.Load() == nil })
+		eventually(t, "the point of a deposed leader to be dropped", func() bool {
+			return s.nodes[2].commits.newest.Load() == nil
+		})
 		if got := r.CommitIndex(); got >= index {
 			t.Errorf("%d is committed by word of a deposed leader", got)
 		}

@@ -58,7 +58,8 @@ type Config struct {
 	DataDir       string
 	Disk          *raftstore.Disk    // the disk that holds DataDir, shared by all replicas of the node
 	Journal       *raftstore.Journal // shared by all replicas of the node
-	MemoryQuota   uint64             // limit for MemoryUsed in bytes, above which puts fail with memory-quota; 0 means no limit
+	// limit for MemoryUsed in bytes, above which puts fail with memory-quota; 0 means no limit
+	MemoryQuota uint64
 	// MemoryElsewhere returns how much of MemoryQuota the other replicas of the node use. It may be
 	// nil if there are no other replicas.
 	MemoryElsewhere func() uint64
@@ -145,16 +146,35 @@ func (c *Controller) newRaftConfig() raftguard.Config {
 	t := c.cfg.Tuning
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(c.cfg.ID)
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = t.HeartbeatTimeout+timeoutNudge, t.ElectionTimeout+timeoutNudge, t.LeaderLeaseTimeout
+	config.HeartbeatTimeout = t.HeartbeatTimeout + timeoutNudge
+	config.ElectionTimeout = t.ElectionTimeout + timeoutNudge
+	config.LeaderLeaseTimeout = t.LeaderLeaseTimeout
 	config.CommitTimeout = t.CommitTimeout
 	config.MaxAppendEntries = t.MaxAppendEntries
 	config.BatchApplyCh = true
-	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = t.SnapshotInterval, t.SnapshotThreshold, t.TrailingLogs
+	config.SnapshotInterval = t.SnapshotInterval
+	config.SnapshotThreshold = t.SnapshotThreshold
+	config.TrailingLogs = t.TrailingLogs
 	return raftguard.Config{
-		Raft: *config, FSM: c.fsm, Members: initialServers(c.cfg.Members), Joins: c.cfg.Joins, HasFirstState: c.fromSplit,
-		DataDir: c.cfg.DataDir, Stores: c.stores, Log: timedLog{c.stores.Log, &c.fsm.stopwatch}, Disk: c.disk, DiskStallTimeout: t.DiskStallTimeout,
-		Dial: c.dialer.dialRaft, Refuse: c.slowLeader.refuse, RPCTimeout: t.RPCTimeout, RetryWindow: t.HeartbeatTimeout / staggerDivisor,
-		MessagesInFlight: c.queue.meter.messagesInFlight, MaxMessageBytes: spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
-		Fail: c.life.fail, Logger: c.log, LateSnapshots: c.metrics.lateSnapshots, Repairs: c.metrics.repairs,
+		Raft:             *config,
+		FSM:              c.fsm,
+		Members:          initialServers(c.cfg.Members),
+		Joins:            c.cfg.Joins,
+		HasFirstState:    c.fromSplit,
+		DataDir:          c.cfg.DataDir,
+		Stores:           c.stores,
+		Log:              timedLog{c.stores.Log, &c.fsm.stopwatch},
+		Disk:             c.disk,
+		DiskStallTimeout: t.DiskStallTimeout,
+		Dial:             c.dialer.dialRaft,
+		Refuse:           c.slowLeader.refuse,
+		RPCTimeout:       t.RPCTimeout,
+		RetryWindow:      t.HeartbeatTimeout / staggerDivisor,
+		MessagesInFlight: c.queue.meter.messagesInFlight,
+		MaxMessageBytes:  spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
+		Fail:             c.life.fail,
+		Logger:           c.log,
+		LateSnapshots:    c.metrics.lateSnapshots,
+		Repairs:          c.metrics.repairs,
 	}
 }

@@ -85,7 +85,8 @@ func (ri *readIndex) askVoters(ctx context.Context, ids []string, missing int, t
 }
 
 func (ri *readIndex) noMajority() *Error {
-	return newError(wire.CodeNoLeader, "node "+ri.cfg.Node+" reaches no majority of its shard: ask another node, or try again")
+	return newError(wire.CodeNoLeader,
+		"node "+ri.cfg.Node+" reaches no majority of its shard: ask another node, or try again")
 }
 
 // otherVoters returns the voters other than this replica and the leader, and how many of them must

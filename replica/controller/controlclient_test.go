@@ -37,7 +37,8 @@ func TestReadsOutliveForgottenConnections(t *testing.T) {
 				value, err := s.get(0, "k", wire.Linearizable)
 				return err == nil && value == "v"
 			})
-			t.Logf("reads failed for %v; the bound is %v", time.Since(forgotten), controlTimeout(fastTuning())+controlDialTimeout)
+			t.Logf("reads failed for %v; the bound is %v",
+				time.Since(forgotten), controlTimeout(fastTuning())+controlDialTimeout)
 		})
 	}
 }
@@ -56,7 +57,10 @@ const testTimeout = 2 * time.Second
 
 func newTestSession(t *testing.T) *testSession {
 	near, far := net.Pipe()
-	s := &testSession{newControlSession(near, testTimeout), far, make(chan controlRequest), make(chan struct{}), make(chan bool, 10_000)}
+	s := &testSession{
+		newControlSession(near, testTimeout), far, make(chan controlRequest), make(chan struct{}),
+		make(chan bool, 10_000),
+	}
 	go func() {
 		s.run(t.Context(), s.request(), s.queue)
 		close(s.ended)

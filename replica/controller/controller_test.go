@@ -113,7 +113,9 @@ func TestOtherFlagsThanTheShardsAreFatal(t *testing.T) {
 		c := s.nodes[0]
 		f := &fsm{env: c.env, machine: store.New()}
 		id := store.Identity{Cluster: "test", ShardCount: 2, SlotFunction: store.LastByte, IdempotencyBytes: 1}
-		entry := store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandInit, Identity: &id}}})
+		entry := store.AppendEntry(nil, store.Entry{
+			Commands: []store.Command{{Kind: store.CommandInit, Identity: &id}},
+		})
 		f.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogCommand, Data: entry}})
 		select {
 		case err := <-c.Fatal():
@@ -186,9 +188,14 @@ func TestUnfinishedSnapshotIsGivenUp(t *testing.T) {
 		eventually(t, "raft to run", func() bool { return s.nodes[0].raft() != nil })
 		r := s.nodes[0].raft()
 		request := &raft.InstallSnapshotRequest{
-			RPCHeader: s.header(1), SnapshotVersion: raft.SnapshotVersionMax, Term: 5, LastLogIndex: 100, LastLogTerm: 5,
-			Configuration: raft.EncodeConfiguration(r.GetConfiguration().Configuration()), ConfigurationIndex: 1,
-			Size: 1 << 30, // the sender's own timeout grows with it
+			RPCHeader:          s.header(1),
+			SnapshotVersion:    raft.SnapshotVersionMax,
+			Term:               5,
+			LastLogIndex:       100,
+			LastLogTerm:        5,
+			Configuration:      raft.EncodeConfiguration(r.GetConfiguration().Configuration()),
+			ConfigurationIndex: 1,
+			Size:               1 << 30, // the sender's own timeout grows with it
 		}
 		go s.fakePeer(1).InstallSnapshot("n0", "n0", request, new(raft.InstallSnapshotResponse), strings.NewReader(""))
 		eventually(t, "the snapshot to begin", func() bool { return r.CurrentTerm() == 5 })

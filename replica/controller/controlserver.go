@@ -92,7 +92,9 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 
 // answer handles a request. It returns either the reply, or, if the reply requires waiting, a
 // function that waits and then returns it.
-func (s *controlServer) answer(f controlFrame, from raft.ServerID) (now controlFrame, later func(context.Context) controlFrame) {
+func (s *controlServer) answer(
+	f controlFrame, from raft.ServerID,
+) (now controlFrame, later func(context.Context) controlFrame) {
 	switch f.kind {
 	case controlConfirm:
 		return s.answerConfirm(f), nil
@@ -106,7 +108,13 @@ func (s *controlServer) answer(f controlFrame, from raft.ServerID) (now controlF
 		return now, func(ctx context.Context) controlFrame { return s.answerTick(ctx, f) }
 	}
 	if point, mayCount := s.readIndex.pointForAsker(f, from); mayCount {
-		return controlFrame{kind: controlReadIndex | controlReply, id: f.id, answer: controlWitness, term: point.term, index: point.index}, nil
+		return controlFrame{
+			kind:   controlReadIndex | controlReply,
+			id:     f.id,
+			answer: controlWitness,
+			term:   point.term,
+			index:  point.index,
+		}, nil
 	}
 	return now, func(ctx context.Context) controlFrame { return s.answerReadIndex(ctx, f, from) }
 }

@@ -23,7 +23,13 @@ type dialer struct {
 
 // identity returns the identity that this replica presents in handshakes.
 func (d *dialer) identity() peer.Identity {
-	return peer.Identity{Cluster: d.cfg.Cluster, Shard: d.cfg.Shard, Node: d.cfg.ID, Disk: d.directory.Identity().Disk, ClusterID: d.cfg.ClusterID}
+	return peer.Identity{
+		Cluster:   d.cfg.Cluster,
+		Shard:     d.cfg.Shard,
+		Node:      d.cfg.ID,
+		Disk:      d.directory.Identity().Disk,
+		ClusterID: d.cfg.ClusterID,
+	}
 }
 
 func (d *dialer) locate(id string) wire.Member {
@@ -53,7 +59,12 @@ func (d *dialer) dial(ctx context.Context, kind peer.Kind, id string) (net.Conn,
 	if m.PeerAddress == "" {
 		return nil, fmt.Errorf("the address of node %s is not known", m.ID)
 	}
-	conn, them, err := d.cfg.Security.Dial(ctx, d.identity(), kind, peer.Target{Address: m.PeerAddress, Shard: d.cfg.Shard, Node: id, Dial: d.cfg.Dial})
+	conn, them, err := d.cfg.Security.Dial(ctx, d.identity(), kind, peer.Target{
+		Address: m.PeerAddress,
+		Shard:   d.cfg.Shard,
+		Node:    id,
+		Dial:    d.cfg.Dial,
+	})
 	if err != nil {
 		var refusal *peer.Refusal
 		if errors.As(err, &refusal) && refusal.Reason == peer.DiskChanged {
@@ -73,10 +84,11 @@ func (d *dialer) dial(ctx context.Context, kind peer.Kind, id string) (net.Conn,
 // guard G11 (wiped disk).
 func (d *dialer) noteDiskRefusal(id string, refusal *peer.Refusal) {
 	first := d.diskRefusedBy.Swap(&id)
-	if first != nil && *first != id || len(d.role.servers()) <= 2 {
+	if (first != nil && *first != id) || len(d.role.servers()) <= 2 {
 		d.life.fail(fmt.Errorf("member %s refuses this node: %s", id, refusal.Detail))
 	} else if first == nil {
-		d.log.Error("a member refuses this node: the node will stop if a second member refuses it too", "member", id, "reason", refusal.Detail)
+		d.log.Error("a member refuses this node: the node will stop if a second member refuses it too",
+			"member", id, "reason", refusal.Detail)
 	}
 }
 
@@ -93,7 +105,12 @@ func (d *dialer) meetIdentity(them peer.Identity) error {
 		return fmt.Errorf("disk id of %s could not be stored: %w", them.Node, err)
 	}
 	if !same {
-		return &peer.Refusal{Reason: peer.DiskChanged, Detail: fmt.Sprintf("node %s is known with another data directory: its disk was wiped or swapped, so it has lost its votes and the entries that it acknowledged; bring the old directory back, or start the node with an empty directory so that it gets new replicas", them.Node)}
+		return &peer.Refusal{
+			Reason: peer.DiskChanged,
+			Detail: fmt.Sprintf("node %s is known with another data directory: its disk was wiped or swapped, "+
+				"so it has lost its votes and the entries that it acknowledged; bring the old directory back, "+
+				"or start the node with an empty directory so that it gets new replicas", them.Node),
+		}
 	}
 	return nil
 }

@@ -63,7 +63,9 @@ func (u *diskUse) scaleSnapshotThreshold() {
 		entries = math.MaxUint64
 	}
 	if r != nil && r.ReloadableConfig().SnapshotThreshold != entries {
-		u.guard.Reload(r, "change the snapshot threshold", func(config *raft.ReloadableConfig) { config.SnapshotThreshold = entries })
+		u.guard.Reload(r, "change the snapshot threshold", func(config *raft.ReloadableConfig) {
+			config.SnapshotThreshold = entries
+		})
 	}
 }
 
@@ -81,7 +83,7 @@ func (u *diskUse) bound() {
 	// Free no space before the replica has caught up, because until then it does not know the size
 	// of the data.
 	hasFreed := u.fsm.snapshots.freed.Load() && u.life.caughtUp.Load()
-	if !isDue && !hasFreed || !u.busy.CompareAndSwap(false, true) {
+	if (!isDue && !hasFreed) || !u.busy.CompareAndSwap(false, true) {
 		return
 	}
 	u.life.tasks.Go(func() { // safe during Close, because the calling goroutine is itself one of the tasks
@@ -110,7 +112,8 @@ func (u *diskUse) takeDueSnapshot() {
 	if _, err := u.takeSnapshot(ctx); err != nil {
 		u.pause = min(max(2*u.pause, u.cfg.pollInterval()), time.Minute)
 		u.notBefore = time.Now().Add(u.pause)
-		u.log.Debug("the log is large enough for a snapshot, but taking the snapshot failed", "error", err, "again_in", u.pause)
+		u.log.Debug("the log is large enough for a snapshot, but taking the snapshot failed",
+			"error", err, "again_in", u.pause)
 		return
 	}
 	u.pause = 0
@@ -135,7 +138,8 @@ func (u *diskUse) freeDiskSpace() {
 		return
 	}
 	if smaller, err := u.stores.FileBytes(); err == nil {
-		u.log.Info("log file replaced by a smaller copy", "bytes_before", size, "bytes", smaller, "took", time.Since(started))
+		u.log.Info("log file replaced by a smaller copy",
+			"bytes_before", size, "bytes", smaller, "took", time.Since(started))
 	}
 }
 
@@ -181,7 +185,8 @@ func (u *diskUse) takeSnapshot(ctx context.Context) (uint64, error) {
 	if err := u.guard.Await(future, timeout); err != nil && err != raft.ErrNothingNewToSnapshot {
 		return 0, newError(wire.CodeConflict, "no snapshot could be taken: "+err.Error())
 	}
-	index, err := u.stores.Snapshots.NewestDurable() // not Newest: a later snapshot may still be arriving from the leader
+	// not Newest: a later snapshot may still be arriving from the leader
+	index, err := u.stores.Snapshots.NewestDurable()
 	if err != nil {
 		return 0, newError(wire.CodeInternal, "snapshots cannot be listed: "+err.Error())
 	}

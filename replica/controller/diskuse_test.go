@@ -40,7 +40,9 @@ func TestDiskUseFollowsData(t *testing.T) {
 				s.mustPut(fmt.Sprint("k", n), strings.Repeat("v", value))
 			}
 			// A snapshot or a copy of the log may be under way.
-			eventually(t, "the disk use to be in proportion to the data", func() bool { return use() <= 10*keys*value+1<<20 })
+			eventually(t, "the disk use to be in proportion to the data", func() bool {
+				return use() <= 10*keys*value+1<<20
+			})
 			if round%4 == 3 {
 				s.stop(0)
 				s.start(0)
@@ -51,7 +53,10 @@ func TestDiskUseFollowsData(t *testing.T) {
 			t.Fatal(err)
 		}
 		for n := range keys {
-			_, err := c.Propose(context.Background(), store.Command{Kind: store.CommandDelete, Key: fmt.Append(nil, "k", n)})
+			_, err := c.Propose(context.Background(), store.Command{
+				Kind: store.CommandDelete,
+				Key:  fmt.Append(nil, "k", n),
+			})
 			must(t, err)
 		}
 		for n := range 500 { // as much log as makes a snapshot due
@@ -77,7 +82,11 @@ func TestSnapshotIsTakenEarlyInAPause(t *testing.T) {
 
 func TestLargeShardsTakeSnapshotsLessOften(t *testing.T) {
 	for _, c := range []struct{ distance, dataBytes, want uint64 }{
-		{8192, 0, 8192}, {8192, 511 << 20, 8192}, {8192, 512 << 20, 16384}, {128 << 20, 2 << 30, 1 << 30}, {math.MaxUint64, 512 << 20, math.MaxUint64 - 1},
+		{8192, 0, 8192},
+		{8192, 511 << 20, 8192},
+		{8192, 512 << 20, 16384},
+		{128 << 20, 2 << 30, 1 << 30},
+		{math.MaxUint64, 512 << 20, math.MaxUint64 - 1},
 	} {
 		if got := scaleByData(c.distance, c.dataBytes); got != c.want {
 			t.Errorf("%d with %d bytes of data: got %d, want %d", c.distance, c.dataBytes, got, c.want)

@@ -36,7 +36,9 @@ func (s *linkedShard) startPending(followers ...int) *Proposal {
 	p := s.nodes[0].Start(put("k", "new"))
 	eventually(s.t, "the write to hang", func() bool { return s.logs[0].waiting.Load() > 0 })
 	for _, i := range followers {
-		eventually(s.t, "a follower to be ahead", func() bool { return s.nodes[i].stores.Log.Stored() > s.nodes[0].stores.Log.Stored() })
+		eventually(s.t, "a follower to be ahead", func() bool {
+			return s.nodes[i].stores.Log.Stored() > s.nodes[0].stores.Log.Stored()
+		})
 	}
 	return p
 }
@@ -86,7 +88,10 @@ func TestR1PendingEntriesAreBounded(t *testing.T) {
 		s.logs[0].hold()
 		r := s.nodes[0].raft()
 		for range 4 {
-			r.Apply(store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("k", strings.Repeat("x", 1<<20))}}), 0)
+			r.Apply(store.AppendEntry(nil, store.Entry{
+				Time:     1,
+				Commands: []store.Command{put("k", strings.Repeat("x", 1<<20))},
+			}), 0)
 			time.Sleep(time.Millisecond)
 		}
 		if pending := r.LastIndex() - s.nodes[0].stores.Log.Stored(); pending != 2 {
@@ -134,14 +139,20 @@ func TestR3PendingEntryIsNotAcknowledged(t *testing.T) {
 			t.Errorf("the entry: %+v", reply)
 		}
 		snapshot := &raft.InstallSnapshotRequest{
-			RPCHeader: s.header(1), SnapshotVersion: raft.SnapshotVersionMax, Term: request.Term, LastLogIndex: entry.Index, LastLogTerm: entry.Term,
-			Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: s.knownMembers(1)}),
+			RPCHeader:       s.header(1),
+			SnapshotVersion: raft.SnapshotVersionMax,
+			Term:            request.Term,
+			LastLogIndex:    entry.Index,
+			LastLogTerm:     entry.Term,
+			Configuration:   raft.EncodeConfiguration(raft.Configuration{Servers: s.knownMembers(1)}),
 		}
 		if next.InstallSnapshot("n0", "n0", snapshot, new(raft.InstallSnapshotResponse), new(bytes.Buffer)) == nil {
 			t.Error("a snapshot up to the entry was acknowledged")
 		}
 		s.freeDisk(0)
-		eventually(t, "the entry to be acknowledged", func() bool { return next.AppendEntries("n0", "n0", request, reply) == nil })
+		eventually(t, "the entry to be acknowledged", func() bool {
+			return next.AppendEntries("n0", "n0", request, reply) == nil
+		})
 		if !reply.Success || s.nodes[0].stores.Log.Stored() != entry.Index {
 			t.Errorf("%+v, and the log ends at %d", reply, s.nodes[0].stores.Log.Stored())
 		}

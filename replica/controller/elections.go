@@ -44,7 +44,8 @@ func (e *elections) leadFirst() {
 // make a follower take over. It then waits until there is a leader, for at most one election
 // timeout.
 func (e *elections) call(ctx context.Context, instance *raftguard.Instance) {
-	if instance.Raft().State() != raft.Follower || !instance.Deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: raftguard.Header(e.cfg.ID)}) {
+	if instance.Raft().State() != raft.Follower ||
+		!instance.Deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: raftguard.Header(e.cfg.ID)}) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Tuning.ElectionTimeout)

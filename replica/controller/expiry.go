@@ -68,7 +68,8 @@ func (e *expiry) run() {
 // live. If there are no such rows, or this replica is not the leader, it returns noExpiryWait; the
 // alarm wakes run when that changes.
 func (e *expiry) untilExpiry() time.Duration {
-	e.fsm.alarm.expiry.Store(math.MaxUint64) // arm the alarm before reading the view, so that an expiry added in between is not missed
+	// arm the alarm before reading the view, so that an expiry added in between is not missed
+	e.fsm.alarm.expiry.Store(math.MaxUint64)
 	v := e.fsm.view()
 	if !e.role.leading() {
 		e.fsm.alarm.expiry.Store(0)
@@ -161,7 +162,8 @@ func (e *expiry) tickRound(ctx context.Context) (readPoint, *Error) {
 		isWritten = ok && reply.answer == controlYes
 	}
 	if !isWritten {
-		return readPoint{}, newError(wire.CodeNoLeader, "a key has reached its deadline, but no leader of shard "+e.shardText+" was available to record its expiry: try again")
+		return readPoint{}, newError(wire.CodeNoLeader, "a key has reached its deadline, but no leader of shard "+
+			e.shardText+" was available to record its expiry: try again")
 	}
 	return readPoint{}, nil
 }

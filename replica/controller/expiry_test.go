@@ -65,7 +65,10 @@ func TestIdleLeaderWritesNothingWithoutNeed(t *testing.T) {
 		if _, err := s.nodes[0].Propose(t.Context(), short); err != nil {
 			t.Fatal(err)
 		}
-		gone := func() bool { _, there := s.nodes[0].View().Get([]byte("soon")); return !there }
+		gone := func() bool {
+			_, there := s.nodes[0].View().Get([]byte("soon"))
+			return !there
+		}
 		eventually(t, "the other row to expire", gone)
 		if now := s.nodes[0].View().Index(); now > applied.Receipt.Index+2 {
 			t.Errorf("%d entries were written, want the put and one that removes its row", now-applied.Receipt.Index)
@@ -88,7 +91,9 @@ func TestExpiresInCountsFromTheProposal(t *testing.T) {
 		command := put("k", "v")
 		command.TTL = uint64(ttl.Milliseconds())
 		write := c.Start(command)
-		eventually(t, "the disk to be slow", func() bool { return s.logs[0].waiting.Load() > 0 && time.Since(began) > delay })
+		eventually(t, "the disk to be slow", func() bool {
+			return s.logs[0].waiting.Load() > 0 && time.Since(began) > delay
+		})
 		s.logs[0].release()
 		applied, err := write.Wait(t.Context())
 		must(t, err)
@@ -114,7 +119,10 @@ func TestLeaderLooksAgainForRowsThatExpire(t *testing.T) {
 	keys := [][]byte{[]byte("first")}
 	for name, commands := range map[string]struct{ before, after store.Command }{
 		"deleted": {store.Command{Kind: store.CommandDelete, Key: keys[0]}, expiring("second")},
-		"locked":  {txn(store.CommandPrepare, store.Transaction{Then: []store.Command{put("first", "w")}, Keys: keys}), txn(store.CommandFinish, store.Transaction{Decision: store.Abort, Keys: keys})},
+		"locked": {
+			txn(store.CommandPrepare, store.Transaction{Then: []store.Command{put("first", "w")}, Keys: keys}),
+			txn(store.CommandFinish, store.Transaction{Decision: store.Abort, Keys: keys}),
+		},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			s := newTestShard(t, 1, nil)
@@ -209,7 +217,9 @@ func TestExpiresInAfterASnapshot(t *testing.T) {
 
 func TestExpiryPace(t *testing.T) {
 	tick, write := []store.Command{{Kind: store.CommandTick}}, []store.Command{put("k", "v")}
-	transaction := []store.Command{{Kind: store.CommandTransact, Transaction: &store.Transaction{Then: make([]store.Command, 64)}}}
+	transaction := []store.Command{
+		{Kind: store.CommandTransact, Transaction: &store.Transaction{Then: make([]store.Command, 64)}},
+	}
 	var pace expiryPace
 	now := time.Now()
 	for _, entry := range []struct {
@@ -241,7 +251,8 @@ func TestWritesRemoveFewOverdueRows(t *testing.T) {
 		eventually(t, "all rows to expire", func() bool {
 			before := c.View()
 			s.mustPut("k", "v")
-			isPaced = isPaced || before.HasOverdueRows() && c.View().HasOverdueRows() && before.Keys()-c.View().Keys() < store.MaxExpirations
+			isPaced = isPaced || (before.HasOverdueRows() && c.View().HasOverdueRows() &&
+				before.Keys()-c.View().Keys() < store.MaxExpirations)
 			return c.View().Keys() == 1
 		})
 		if !isPaced {
@@ -256,7 +267,8 @@ func storeExpiringRows(t *testing.T, c *Controller, rows int) {
 	for i := range rows {
 		all.Then = append(all.Then, store.Command{Kind: store.CommandPut, Key: fmt.Append(nil, "row", i), TTL: 100})
 	}
-	if _, err := c.Propose(t.Context(), store.Command{Kind: store.CommandTransact, Key: all.Then[0].Key, Transaction: all}); err != nil {
+	_, err := c.Propose(t.Context(), store.Command{Kind: store.CommandTransact, Key: all.Then[0].Key, Transaction: all})
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -288,7 +300,8 @@ func TestDeadlinesPassWhileTheShardIsStopped(t *testing.T) {
 		v, _, err := c.Read(t.Context(), ReadOptions{})
 		must(t, err)
 		if _, held := v.Get(lock.Key); !held || v.Count(store.KeyRange{}) != 1 || !v.HasHiddenRows() {
-			t.Errorf("the first read sees %d of %d rows, want only the lock while the others are removed", v.Count(store.KeyRange{}), v.Keys())
+			t.Errorf("the first read sees %d of %d rows, want only the lock while the others are removed",
+				v.Count(store.KeyRange{}), v.Keys())
 		}
 		eventually(t, "the memory to be free", func() bool { return c.View().Keys() == 1 })
 	})
@@ -301,7 +314,8 @@ func TestIdleLeaderWritesOneEntryAtADeadline(t *testing.T) {
 		applied, err := c.Propose(t.Context(), putUntil("k", deadline))
 		must(t, err)
 		eventually(t, "the row to be removed", func() bool { return c.View().Keys() == 0 })
-		if late, entries := time.Since(deadline), c.View().Index()-applied.Receipt.Index; late.Abs() > 10*time.Millisecond || entries != 1 {
+		late, entries := time.Since(deadline), c.View().Index()-applied.Receipt.Index
+		if late.Abs() > 10*time.Millisecond || entries != 1 {
 			t.Errorf("removed %s after the deadline, with %d entries", late, entries)
 		}
 	})

@@ -54,7 +54,12 @@ func faultyScripts() [][]faultyStep {
 		{{kind: stepBytes, data: heartbeat.message()}},
 		{{kind: stepsDrawn, data: []byte("seed of the random numbers")}},
 		// the victim becomes the leader
-		{{stepAppend, 2, 3, 2, 4, entryOfMembers, []byte{0}}, {kind: stepTimeoutNow}, {kind: stepOwnSnapshot}, heartbeat},
+		{
+			{stepAppend, 2, 3, 2, 4, entryOfMembers, []byte{0}},
+			{kind: stepTimeoutNow},
+			{kind: stepOwnSnapshot},
+			heartbeat,
+		},
 		{{stepSnapshot, 2, 9, 2, 1, stateFits, nil}, {stepAppend, 2, 9, 2, 10, entryPuts, []byte{2}}},
 		{{stepSnapshot, 2, 9, 2, 1, stateOfData, []byte("no snapshot")}},
 		{{stepSnapshot, 2, 9, 2, 1, stateOfOtherCluster, nil}},
@@ -64,7 +69,11 @@ func faultyScripts() [][]faultyStep {
 		// a very long gap in the log
 		{{stepSnapshot, 2, 251, 2, 1, stateFits, nil}, {stepAppend, 2, 251, 2, 0, entryPuts, []byte{2}}},
 		// a snapshot of an earlier term than the one before it
-		{{kind: stepOwnSnapshot}, {stepAppend, 2, 3, 2, 3, entryPuts, []byte{2, 2, 2, 2, 2}}, {stepSnapshot, 2, 9, 1, 1, stateFits, nil}},
+		{
+			{kind: stepOwnSnapshot},
+			{stepAppend, 2, 3, 2, 3, entryPuts, []byte{2, 2, 2, 2, 2}},
+			{stepSnapshot, 2, 9, 1, 1, stateFits, nil},
+		},
 		// committed entries are replaced
 		{{kind: stepOwnSnapshot}, {stepAppend, 3, 1, 1, 9, entryPuts, []byte{3}}},
 	}
@@ -121,14 +130,30 @@ func faultyNumber(b byte) uint64 {
 // message returns the bytes that the member sends.
 func (s faultyStep) message() []byte {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n1"), Addr: []byte("n1")}
-	term, index, logTerm, other := faultyNumber(s.term), faultyNumber(s.index), faultyNumber(s.logTerm), faultyNumber(s.other)
+	term := faultyNumber(s.term)
+	index := faultyNumber(s.index)
+	logTerm := faultyNumber(s.logTerm)
+	other := faultyNumber(s.other)
 	var request any
 	var state []byte
 	switch s.kind {
 	case stepAppend:
-		request = raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index, PrevLogTerm: logTerm, LeaderCommitIndex: other, Entries: s.entries(index+1, term)}
+		request = raft.AppendEntriesRequest{
+			RPCHeader:         header,
+			Term:              term,
+			PrevLogEntry:      index,
+			PrevLogTerm:       logTerm,
+			LeaderCommitIndex: other,
+			Entries:           s.entries(index+1, term),
+		}
 	case stepVote:
-		request = raft.RequestVoteRequest{RPCHeader: header, Term: term, LastLogIndex: index, LastLogTerm: logTerm, LeadershipTransfer: s.variant%2 == 0}
+		request = raft.RequestVoteRequest{
+			RPCHeader:          header,
+			Term:               term,
+			LastLogIndex:       index,
+			LastLogTerm:        logTerm,
+			LeadershipTransfer: s.variant%2 == 0,
+		}
 	case stepPreVote:
 		request = raft.RequestPreVoteRequest{RPCHeader: header, Term: term, LastLogIndex: index, LastLogTerm: logTerm}
 	case stepTimeoutNow:
@@ -136,8 +161,14 @@ func (s faultyStep) message() []byte {
 	case stepSnapshot:
 		state = s.state(index, logTerm)
 		request = raft.InstallSnapshotRequest{
-			RPCHeader: header, SnapshotVersion: raft.SnapshotVersion(1 - s.variant>>7), Term: term, LastLogIndex: index, LastLogTerm: logTerm,
-			Configuration: faultyMembers([]byte{0, 1, 2 + s.variant/stateVariants}), ConfigurationIndex: other, Size: int64(len(state)),
+			RPCHeader:          header,
+			SnapshotVersion:    raft.SnapshotVersion(1 - s.variant>>7),
+			Term:               term,
+			LastLogIndex:       index,
+			LastLogTerm:        logTerm,
+			Configuration:      faultyMembers([]byte{0, 1, 2 + s.variant/stateVariants}),
+			ConfigurationIndex: other,
+			Size:               int64(len(state)),
 		}
 	default:
 		return s.data
@@ -151,7 +182,11 @@ func (s faultyStep) entries(index, term uint64) (entries []*raft.Log) {
 	switch variant := s.variant % 10; variant {
 	case entryPuts:
 		for i, b := range s.data {
-			entries = append(entries, &raft.Log{Index: index + uint64(i), Term: faultyNumber(b), Data: initAndPut("test")})
+			entries = append(entries, &raft.Log{
+				Index: index + uint64(i),
+				Term:  faultyNumber(b),
+				Data:  initAndPut("test"),
+			})
 		}
 		return entries
 	case entryOfData:
@@ -183,14 +218,20 @@ func (s faultyStep) state(index, term uint64) []byte {
 
 func initAndPut(cluster string) []byte {
 	id := &store.Identity{Cluster: cluster, ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}
-	return store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandInit, Identity: id}, put("k", "v")}})
+	return store.AppendEntry(nil, store.Entry{
+		Commands: []store.Command{{Kind: store.CommandInit, Identity: id}, put("k", "v")},
+	})
 }
 
 func faultyMembers(data []byte) []byte {
 	var members raft.Configuration
 	for _, b := range data {
 		id := []string{"n0", "n1", "n2", "n3", "", "\xff"}[b%6]
-		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id), Suffrage: raft.ServerSuffrage(b / 6 % 4)})
+		members.Servers = append(members.Servers, raft.Server{
+			ID:       raft.ServerID(id),
+			Address:  raft.ServerAddress(id),
+			Suffrage: raft.ServerSuffrage(b / 6 % 4),
+		})
 	}
 	return raft.EncodeConfiguration(members)
 }
@@ -199,9 +240,16 @@ func faultyMembers(data []byte) []byte {
 type victim struct{ *testShard }
 
 func newVictim(t *testing.T) victim {
-	v := victim{&testShard{t: t, nodes: make([]*Controller, 1), directories: []string{memdir.New(t)}, change: func(_ int, cfg *Config) {
-		cfg.Tuning.TrailingLogs, cfg.Tuning.DiskStallTimeout = 2, time.Minute
-	}}}
+	v := victim{
+		&testShard{
+			t:           t,
+			nodes:       make([]*Controller, 1),
+			directories: []string{memdir.New(t)},
+			change: func(_ int, cfg *Config) {
+				cfg.Tuning.TrailingLogs, cfg.Tuning.DiskStallTimeout = 2, time.Minute
+			},
+		},
+	}
 	for _, id := range []string{"n0", "n1", "n2"} {
 		v.members = append(v.members, wire.Member{ID: id, PeerAddress: "127.0.0.1:0"})
 	}
@@ -252,11 +300,20 @@ func (v victim) take(s faultyStep) {
 // once, so the fuzzer alone rarely finds a long sequence that has an effect.
 func (v victim) takeDrawn(random *rand.Rand) {
 	upTo := func(n uint64) byte { return byte(random.Uint64N(n + 1)) }
-	kinds := []byte{stepAppend, stepAppend, stepAppend, stepAppend, stepAppend, stepSnapshot, stepSnapshot, stepOwnSnapshot, stepOwnSnapshot, stepTimeoutNow, stepRestart}
+	kinds := []byte{
+		stepAppend, stepAppend, stepAppend, stepAppend, stepAppend, stepSnapshot, stepSnapshot, stepOwnSnapshot,
+		stepOwnSnapshot, stepTimeoutNow, stepRestart,
+	}
 	for range 16 {
 		r := v.running().Raft()
 		term := min(r.CurrentTerm()+uint64(upTo(2)/2), 11)
-		s := faultyStep{kind: kinds[random.IntN(len(kinds))], term: byte(term), index: upTo(11), logTerm: upTo(term), other: upTo(11)}
+		s := faultyStep{
+			kind:    kinds[random.IntN(len(kinds))],
+			term:    byte(term),
+			index:   upTo(11),
+			logTerm: upTo(term),
+			other:   upTo(11),
+		}
 		if s.kind == stepAppend {
 			s.index, s.variant = byte(min(uint64(s.index), r.LastIndex())), upTo(3)/3*entryOfMembers
 			var before raft.Log
@@ -297,4 +354,7 @@ type scriptedConn struct {
 
 func (c scriptedConn) Read(p []byte) (int, error)  { return c.sent.Read(p) }
 func (c scriptedConn) Write(p []byte) (int, error) { return len(p), nil }
-func (c scriptedConn) Close() error                { c.close(); return nil }
+func (c scriptedConn) Close() error {
+	c.close()
+	return nil
+}

@@ -29,13 +29,21 @@ func FuzzFaultyReplies(f *testing.F) {
 	correct := []byte{replyCorrect, 0, 0, replyCorrect, 0, 0, replyCorrect, 0, 0, replyCorrect, 0, 0}
 	f.Add([]byte{replyYes, 255, 0, replyNo, 255, 255}, []byte{replyHangUp, 0, 0}, []byte{replyYes, 255, 255})
 	f.Add(append(correct, replyNoAtOnce, 3, 255, replyNo, 3, 0, replyError, 0, 0), correct, []byte{replySilent, 0, 0})
-	f.Add(append(correct, replyRaw, 0, 0, 0xa0, 0x81, 0xa1, 'x', 0x91), append(correct, replyTwice, 0, 0), []byte{replyTwice, 0, 0, replyRaw, 0, 0, 0x82})
+	f.Add(append(correct, replyRaw, 0, 0, 0xa0, 0x81, 0xa1, 'x', 0x91), append(correct, replyTwice, 0, 0), []byte{
+		replyTwice, 0, 0, replyRaw, 0, 0, 0x82,
+	})
 	f.Fuzz(func(t *testing.T, first, second, control []byte) {
 		memnet.Test(t, func(t *testing.T) {
 			v := newVictim(t)
 			var mended atomic.Bool
-			v.addFaultyMember(1, &replyScript{rest: first, mended: &mended}, &replyScript{rest: control, mended: &mended})
-			v.addFaultyMember(2, &replyScript{rest: second, mended: &mended}, &replyScript{rest: control, mended: &mended})
+			v.addFaultyMember(1, &replyScript{rest: first, mended: &mended}, &replyScript{
+				rest:   control,
+				mended: &mended,
+			})
+			v.addFaultyMember(2, &replyScript{rest: second, mended: &mended}, &replyScript{
+				rest:   control,
+				mended: &mended,
+			})
 			v.restart()
 			for range 4 { // each may fail
 				time.Sleep(300 * time.Millisecond)
@@ -133,7 +141,10 @@ func (v victim) addFaultyMember(i int, raftReplies, controlReplies *replyScript)
 	member, err := port.Open(0, func() peer.Identity { return identity }, nil)
 	must(v.t, err)
 	v.members[i].PeerAddress = l.Addr().String()
-	for kind, serve := range map[peer.Kind]func(net.Conn){peer.Raft: raftReplies.serveRaft, peer.Control: controlReplies.serveControl} {
+	for kind, serve := range map[peer.Kind]func(net.Conn){
+		peer.Raft:    raftReplies.serveRaft,
+		peer.Control: controlReplies.serveControl,
+	} {
 		go func() {
 			for {
 				conn, err := member.Listener(kind).Accept()
@@ -162,7 +173,13 @@ func (s *replyScript) serveRaft(conn net.Conn) {
 		var encoded []byte
 		out := codec.NewEncoderBytes(&encoded, &codec.MsgpackHandle{})
 		out.MustEncode(map[byte]string{replyError: "an error"}[r.kind])
-		out.MustEncode(map[string]any{"Term": r.term, "LastLog": r.index, "Success": r.agrees(), "Granted": r.agrees(), "NoRetryBackoff": r.kind == replyNoAtOnce})
+		out.MustEncode(map[string]any{
+			"Term":           r.term,
+			"LastLog":        r.index,
+			"Success":        r.agrees(),
+			"Granted":        r.agrees(),
+			"NoRetryBackoff": r.kind == replyNoAtOnce,
+		})
 		if !r.send(conn, encoded) {
 			return
 		}
@@ -195,7 +212,9 @@ func TestReplyCannotUseUpTheTerms(t *testing.T) {
 		l := v.listen("127.0.0.1:0")
 		port := servePeers(Config{Cluster: "test", Node: "n1"}, l)
 		defer port.Close()
-		member, err := port.Open(0, func() peer.Identity { return peer.Identity{Cluster: "test", Node: "n1", Disk: "disk-1-0"} }, nil)
+		member, err := port.Open(0, func() peer.Identity {
+			return peer.Identity{Cluster: "test", Node: "n1", Disk: "disk-1-0"}
+		}, nil)
 		must(t, err)
 		v.members[1].PeerAddress = l.Addr().String()
 		v.restart()
@@ -226,7 +245,8 @@ func TestEndlessMessageIsCutOff(t *testing.T) {
 		t.Error("the replica has read all of the message")
 	}
 	snapshot := faultyStep{stepSnapshot, 2, 9, 2, 1, stateOfData, long}
-	v.receive(io.MultiReader(bytes.NewReader(snapshot.message()), bytes.NewReader(faultyStep{kind: stepAppend, term: 7}.message())))
+	v.receive(io.MultiReader(bytes.NewReader(snapshot.message()),
+		bytes.NewReader(faultyStep{kind: stepAppend, term: 7}.message())))
 	if term := v.running().Raft().CurrentTerm(); term != 7 {
 		t.Errorf("the message after a long snapshot was not received: the term is %d", term)
 	}
@@ -250,14 +270,27 @@ func TestFaultyMemberEndsNobody(t *testing.T) {
 		last, term := s.nodes[follower].raft().LastIndex(), s.nodes[follower].raft().CurrentTerm()
 		sender := s.fakePeer(faulty)
 		to := raft.ServerID(s.nodes[follower].cfg.ID)
-		for _, entry := range []*raft.Log{nil, {Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: []byte{0xff}}} {
+		for _, entry := range []*raft.Log{
+			nil,
+			{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: []byte{0xff}},
+		} {
 			request := s.heartbeat(faulty, term)
-			request.PrevLogEntry, request.PrevLogTerm, request.Entries, request.LeaderCommitIndex = last, term, []*raft.Log{entry}, last+1
-			if err := sender.AppendEntries(to, raft.ServerAddress(to), request, new(raft.AppendEntriesResponse)); err == nil {
+			request.PrevLogEntry = last
+			request.PrevLogTerm = term
+			request.Entries = []*raft.Log{entry}
+			request.LeaderCommitIndex = last + 1
+			err := sender.AppendEntries(to, raft.ServerAddress(to), request, new(raft.AppendEntriesResponse))
+			if err == nil {
 				t.Errorf("entry %+v was accepted", entry)
 			}
 		}
-		vote := &raft.RequestVoteRequest{RPCHeader: s.heartbeat(faulty, term).RPCHeader, Term: 1<<64 - 1, LastLogIndex: 1 << 62, LastLogTerm: 1<<64 - 1, LeadershipTransfer: true}
+		vote := &raft.RequestVoteRequest{
+			RPCHeader:          s.heartbeat(faulty, term).RPCHeader,
+			Term:               1<<64 - 1,
+			LastLogIndex:       1 << 62,
+			LastLogTerm:        1<<64 - 1,
+			LeadershipTransfer: true,
+		}
 		if err := sender.RequestVote(to, raft.ServerAddress(to), vote, new(raft.RequestVoteResponse)); err == nil {
 			t.Error("the highest term was accepted")
 		}

@@ -50,7 +50,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	splits := f.machine.View().SplitSnapshots()
 	f.appliedAt.Store(int64(time.Since(f.started)))
 	f.machine.Publish()
-	if v := f.machine.View(); v.NextExpiryBound() < f.alarm.expiry.Load() || v.NextDeadlineBound() < f.alarm.deadline.Load() {
+	v := f.machine.View()
+	if v.NextExpiryBound() < f.alarm.expiry.Load() || v.NextDeadlineBound() < f.alarm.deadline.Load() {
 		f.alarm.due.Send()
 	}
 	f.noteSplits(splits)
@@ -82,7 +83,8 @@ func (f *fsm) apply(l *raft.Log) applyResponse {
 	}
 	response.results, response.err = f.machine.Step(l.Index, l.Term, l.Data)
 	if response.err != nil {
-		f.life.fail(fmt.Errorf("log entry %d cannot be applied (%w): another version of kvorum wrote it, or memory is damaged; start a version that knows it", l.Index, response.err))
+		f.life.fail(fmt.Errorf("log entry %d cannot be applied (%w): another version of kvorum wrote it, "+
+			"or memory is damaged; start a version that knows it", l.Index, response.err))
 	}
 	return response
 }
@@ -139,7 +141,7 @@ func (f *fsm) CheckSnapshot(content io.Reader, lastIndex uint64) error {
 		return err
 	case index < lastIndex: // a higher index is possible after raft was replaced (guard G8, stuck instance)
 		return fmt.Errorf("the snapshot ends at entry %d, but its message says %d", index, lastIndex)
-	case theirs != nil && (!f.isOwn(*theirs) || known && own != *theirs):
+	case theirs != nil && (!f.isOwn(*theirs) || (known && own != *theirs)):
 		return fmt.Errorf("the snapshot is of another shard: %+v", *theirs)
 	}
 	return nil
@@ -152,12 +154,15 @@ func (f *fsm) checkIdentity(v *store.View) {
 	if !ok || f.isOwn(id) {
 		return
 	}
-	f.life.fail(fmt.Errorf("this shard was made as shard %d of cluster %q, with %d shards and slot function %s, but its node's record says shard %d of cluster %q, %d and %s: the data directory has parts of two clusters; %s",
-		id.Shard, id.Cluster, id.ShardCount, id.SlotFunction, f.cfg.Shard, f.cfg.Cluster, f.cfg.ShardCount, f.cfg.SlotFunction, raftstore.DamageAdvice))
+	f.life.fail(fmt.Errorf("this shard was made as shard %d of cluster %q, with %d shards and slot function %s, but "+
+		"its node's record says shard %d of cluster %q, %d and %s: the data directory has parts of two clusters; %s",
+		id.Shard, id.Cluster, id.ShardCount, id.SlotFunction, f.cfg.Shard, f.cfg.Cluster, f.cfg.ShardCount,
+		f.cfg.SlotFunction, raftstore.DamageAdvice))
 }
 
 func (f *fsm) isOwn(id store.Identity) bool {
-	return id.Cluster == f.cfg.Cluster && id.Shard == f.cfg.Shard && id.ShardCount == f.cfg.ShardCount && id.SlotFunction == f.cfg.SlotFunction
+	return id.Cluster == f.cfg.Cluster && id.Shard == f.cfg.Shard && id.ShardCount == f.cfg.ShardCount &&
+		id.SlotFunction == f.cfg.SlotFunction
 }
 
 func (f *fsm) view() *store.View { return f.machine.View() }

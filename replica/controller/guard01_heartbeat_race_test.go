@@ -29,7 +29,8 @@ func TestG1HeartbeatWaitsForTheMainLoop(t *testing.T) {
 		var response raft.AppendEntriesResponse
 		fakePeer := s.fakePeer(other)
 		go func() {
-			answered <- fakePeer.AppendEntries(raft.ServerID(s.members[leader].ID), raft.ServerAddress(s.members[leader].ID), s.heartbeat(other, term+5), &response)
+			answered <- fakePeer.AppendEntries(raft.ServerID(s.members[leader].ID),
+				raft.ServerAddress(s.members[leader].ID), s.heartbeat(other, term+5), &response)
 		}()
 		select {
 		case err := <-answered:
@@ -63,8 +64,12 @@ func TestG1DeposedLeaderStoresNothing(t *testing.T) {
 			foreign := r.CurrentTerm() + 5 // nobody leads it
 			var response raft.AppendEntriesResponse
 			id := s.members[leader].ID
-			must(t, fakePeer.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), s.heartbeat(other, foreign), &response))
-			entry := store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("k", "written by the deposed leader")}})
+			must(t, fakePeer.AppendEntries(raft.ServerID(id), raft.ServerAddress(id),
+				s.heartbeat(other, foreign), &response))
+			entry := store.AppendEntry(nil, store.Entry{
+				Time:     1,
+				Commands: []store.Command{put("k", "written by the deposed leader")},
+			})
 			// whatever it says, look at the log
 			_ = r.ApplyLog(raft.Log{Data: entry}, time.Second).Error()
 			last, err := s.nodes[leader].stores.Log.LastIndex()

@@ -28,7 +28,9 @@ func TestG2NoStaleReadFromLateAcks(t *testing.T) {
 
 		for _, i := range []int{1, 2} {
 			s.links[0][i].hold(back)
-			eventually(t, "an acknowledgement to be on the way", func() bool { return s.links[0][i].waiting[back].Load() > 0 })
+			eventually(t, "an acknowledgement to be on the way", func() bool {
+				return s.links[0][i].waiting[back].Load() > 0
+			})
 		}
 		for _, i := range []int{1, 2, 3} {
 			s.links[0][i].hold(forward)
@@ -88,7 +90,9 @@ func TestG2NoReadBeforeTheTermHasStarted(t *testing.T) {
 		r := s.nodes[1].raft()
 		for _, i := range []int{0, 2} {
 			// the others agree that n1 leads: only the start of its term is missing
-			eventually(t, "the others to be in the new term", func() bool { return s.nodes[i].raft().CurrentTerm() == r.CurrentTerm() })
+			eventually(t, "the others to be in the new term", func() bool {
+				return s.nodes[i].raft().CurrentTerm() == r.CurrentTerm()
+			})
 		}
 		if value, err := s.get(1, "x", wire.Linearizable); err == nil {
 			t.Errorf("the new leader read %q before it had committed anything in its term", value)
@@ -121,7 +125,9 @@ func electWithOldCommitIndex(t *testing.T, attempts int) *linkedShard {
 	s.mustPut("x", "2")
 	s.links[0][2].release(forward)
 	for _, i := range []int{1, 2} {
-		eventually(t, "the followers to hold the second put", func() bool { return s.nodes[i].raft().LastIndex() == s.nodes[0].raft().LastIndex() })
+		eventually(t, "the followers to hold the second put", func() bool {
+			return s.nodes[i].raft().LastIndex() == s.nodes[0].raft().LastIndex()
+		})
 	}
 	s.logs[0].hold()
 	s.logs[2].hold()

@@ -41,7 +41,12 @@ func TestG3TornVoteElectsNobody(t *testing.T) {
 		s.start(0)
 		eventually(t, "raft to run", func() bool { return s.nodes[0].raft() != nil })
 		var response raft.RequestVoteResponse
-		must(t, s.fakePeer(2).RequestVote("n0", "n0", &raft.RequestVoteRequest{RPCHeader: s.header(2), Term: term, LastLogIndex: 1, LastLogTerm: 1}, &response))
+		must(t, s.fakePeer(2).RequestVote("n0", "n0", &raft.RequestVoteRequest{
+			RPCHeader:    s.header(2),
+			Term:         term,
+			LastLogIndex: 1,
+			LastLogTerm:  1,
+		}, &response))
 		if response.Granted {
 			t.Fatal("a candidate whose log lacks acknowledged entries got the vote")
 		}
@@ -66,7 +71,12 @@ func TestG3CompleteVoteExcludesOtherCandidates(t *testing.T) {
 		for _, candidate := range []int{1, 2} {
 			s.start(0)
 			eventually(t, "raft to run", func() bool { return s.nodes[0].raft() != nil })
-			request := raft.RequestVoteRequest{RPCHeader: s.header(candidate), Term: term, LastLogIndex: 1000, LastLogTerm: term - 1}
+			request := raft.RequestVoteRequest{
+				RPCHeader:    s.header(candidate),
+				Term:         term,
+				LastLogIndex: 1000,
+				LastLogTerm:  term - 1,
+			}
 			var response raft.RequestVoteResponse
 			must(t, s.fakePeer(candidate).RequestVote("n0", "n0", &request, &response))
 			if response.Granted != (candidate == 1) {

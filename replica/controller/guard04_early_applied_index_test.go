@@ -33,7 +33,9 @@ func TestG4ReadWaitsForTheMachine(t *testing.T) {
 		machine.hold()
 		applied := s.mustPut("x", "2")
 		r := follower.raft()
-		eventually(t, "raft's applied index to run ahead", func() bool { return r.AppliedIndex() >= applied.Receipt.Index })
+		eventually(t, "raft's applied index to run ahead", func() bool {
+			return r.AppliedIndex() >= applied.Receipt.Index
+		})
 		if at := follower.View().Index(); at >= applied.Receipt.Index {
 			t.Fatalf("the machine is at %d already", at)
 		}

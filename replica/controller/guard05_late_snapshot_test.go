@@ -14,22 +14,33 @@ import (
 )
 
 // installSnapshot sends view to node i as a snapshot, as a leader would.
-func (s *testShard) installSnapshot(from, to int, term uint64, view *store.View, content []byte) (raft.InstallSnapshotResponse, error) {
+func (s *testShard) installSnapshot(
+	from, to int, term uint64, view *store.View, content []byte,
+) (raft.InstallSnapshotResponse, error) {
 	s.t.Helper()
 	return s.installSnapshotFrom(from, to, term, view, bytes.NewReader(content), len(content))
 }
 
 // installSnapshotFrom is installSnapshot for content of size bytes that may arrive slowly. The
 // snapshot has the members that the receiver knows, and the added ones.
-func (s *testShard) installSnapshotFrom(from, to int, term uint64, view *store.View, content io.Reader, size int, added ...raft.Server) (raft.InstallSnapshotResponse, error) {
+func (s *testShard) installSnapshotFrom(
+	from, to int, term uint64, view *store.View, content io.Reader, size int, added ...raft.Server,
+) (raft.InstallSnapshotResponse, error) {
 	s.t.Helper()
 	configuration := s.nodes[to].raft().GetConfiguration().Configuration()
 	configuration.Servers = slices.Concat(configuration.Servers, added)
 	var response raft.InstallSnapshotResponse
-	err := s.fakePeer(from).InstallSnapshot(raft.ServerID(s.members[to].ID), raft.ServerAddress(s.members[to].ID), &raft.InstallSnapshotRequest{
-		RPCHeader: s.header(from), SnapshotVersion: raft.SnapshotVersionMax, Term: term, LastLogIndex: view.Index(), LastLogTerm: view.Term(),
-		Configuration: raft.EncodeConfiguration(configuration), ConfigurationIndex: 1, Size: int64(size),
-	}, &response, content)
+	err := s.fakePeer(from).InstallSnapshot(raft.ServerID(s.members[to].ID), raft.ServerAddress(s.members[to].ID),
+		&raft.InstallSnapshotRequest{
+			RPCHeader:          s.header(from),
+			SnapshotVersion:    raft.SnapshotVersionMax,
+			Term:               term,
+			LastLogIndex:       view.Index(),
+			LastLogTerm:        view.Term(),
+			Configuration:      raft.EncodeConfiguration(configuration),
+			ConfigurationIndex: 1,
+			Size:               int64(size),
+		}, &response, content)
 	return response, err
 }
 
@@ -148,5 +159,10 @@ func testIdentity() *store.Identity {
 }
 
 func command(index uint64, c store.Command) *raft.Log {
-	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: store.AppendEntry(nil, store.Entry{Time: index, Commands: []store.Command{c}})}
+	return &raft.Log{
+		Index: index,
+		Term:  1,
+		Type:  raft.LogCommand,
+		Data:  store.AppendEntry(nil, store.Entry{Time: index, Commands: []store.Command{c}}),
+	}
 }

@@ -124,7 +124,8 @@ func TestG7FullDiskIsNotElected(t *testing.T) {
 		deadline := time.Now().Add(6 * fastTuning().ElectionTimeout)
 		for time.Now().Before(deadline) {
 			if s.nodes[0].Status().Role == "leader" || voter.CurrentTerm() != term {
-				t.Fatalf("n0 is %s, n1 went from term %d to %d: the full disk campaigns", s.nodes[0].Status().Role, term, voter.CurrentTerm())
+				t.Fatalf("n0 is %s, n1 went from term %d to %d: the full disk campaigns",
+					s.nodes[0].Status().Role, term, voter.CurrentTerm())
 			}
 			time.Sleep(2 * time.Millisecond)
 		}
@@ -149,7 +150,9 @@ func TestG7VoteWriteIsHeld(t *testing.T) {
 			answered <- fakePeer.RequestVote("n1", "n1", &raft.RequestVoteRequest{RPCHeader: s.header(2), Term: term,
 				LastLogIndex: 1 << 40, LastLogTerm: term - 1, LeadershipTransfer: true}, &response)
 		}()
-		eventually(t, "the failed write to be noticed", func() bool { return s.nodes[1].disk.State() == raftstore.DiskFull })
+		eventually(t, "the failed write to be noticed", func() bool {
+			return s.nodes[1].disk.State() == raftstore.DiskFull
+		})
 		select {
 		case err := <-answered:
 			t.Fatalf("answered %+v, %v before the vote was stored", response, err)
@@ -177,11 +180,20 @@ func TestG7EndsWhileATermIsHeld(t *testing.T) {
 		go func() { // ends with the node
 			defer close(asked)
 			var response raft.RequestVoteResponse
-			if err := fakePeer.RequestVote("n1", "n1", &raft.RequestVoteRequest{RPCHeader: s.header(2), Term: term, LastLogIndex: 1 << 40, LastLogTerm: term - 1, LeadershipTransfer: true}, &response); err == nil && (response.Granted || response.Term >= term) {
+			err := fakePeer.RequestVote("n1", "n1", &raft.RequestVoteRequest{
+				RPCHeader:          s.header(2),
+				Term:               term,
+				LastLogIndex:       1 << 40,
+				LastLogTerm:        term - 1,
+				LeadershipTransfer: true,
+			}, &response)
+			if err == nil && (response.Granted || response.Term >= term) {
 				t.Errorf("answered %+v without having stored term %d", response, term)
 			}
 		}()
-		eventually(t, "the failed write to be noticed", func() bool { return s.nodes[1].disk.State() == raftstore.DiskFull })
+		eventually(t, "the failed write to be noticed", func() bool {
+			return s.nodes[1].disk.State() == raftstore.DiskFull
+		})
 		s.stop(1)
 		<-asked
 	})
@@ -198,7 +210,9 @@ func TestG7StalledDiskOnTheLeader(t *testing.T) {
 
 		s.logs[0].hold()
 		hanging := s.nodes[0].Start(put("hanging", "1"))
-		eventually(t, "the disk to count as stalled", func() bool { return s.nodes[0].disk.State() == raftstore.DiskStalled })
+		eventually(t, "the disk to count as stalled", func() bool {
+			return s.nodes[0].disk.State() == raftstore.DiskStalled
+		})
 		if reasons := strings.Join(s.nodes[0].NotReady(), ","); !strings.Contains(reasons, "disk stalled") {
 			t.Fatalf("not ready because of %q", reasons)
 		}
@@ -215,7 +229,9 @@ func TestG7StalledDiskOnTheLeader(t *testing.T) {
 		if e, ok := err.(*Error); !ok || e.Outcome() != wire.NotApplied {
 			t.Fatalf("a write at the stalled node: %v, want a proof of not-applied", err)
 		}
-		eventually(t, "the hanging write to end, long before its deadline", func() bool { return len(hanging.done) == 1 })
+		eventually(t, "the hanging write to end, long before its deadline", func() bool {
+			return len(hanging.done) == 1
+		})
 		if _, err := hanging.Wait(context.Background()); err == nil || err.(*Error).Outcome() != wire.Unknown {
 			t.Fatalf("the hanging write ended as %v, want unknown", err)
 		}
@@ -235,7 +251,9 @@ func TestG7StalledDiskIsSilent(t *testing.T) {
 		s.allReady()
 		s.logs[0].hold()
 		s.nodes[0].Start(put("hanging", "1"))
-		eventually(t, "the disk to count as stalled", func() bool { return s.nodes[0].disk.State() == raftstore.DiskStalled })
+		eventually(t, "the disk to count as stalled", func() bool {
+			return s.nodes[0].disk.State() == raftstore.DiskStalled
+		})
 		sent := func() uint64 {
 			return s.links[0][1].moved[forward].Load() + s.links[0][2].moved[forward].Load()
 		}
@@ -266,12 +284,19 @@ func TestG7NoPreVoteIfVoteCannotBeStored(t *testing.T) {
 			neverElects(cfg) // so that nobody leads
 			cfg.Tuning.DiskProbeInterval = time.Hour
 		})
-		eventually(t, "raft to run everywhere", func() bool { return s.nodes[0].raft() != nil && s.nodes[1].raft() != nil && s.nodes[2].raft() != nil })
+		eventually(t, "raft to run everywhere", func() bool {
+			return s.nodes[0].raft() != nil && s.nodes[1].raft() != nil && s.nodes[2].raft() != nil
+		})
 		disk, candidate := s.nodes[0].disk, s.fakePeer(1)
 		granted := func() bool {
 			var answer raft.RequestPreVoteResponse
 			err := candidate.RequestPreVote(raft.ServerID(s.members[0].ID), raft.ServerAddress(s.members[0].ID),
-				&raft.RequestPreVoteRequest{RPCHeader: s.header(1), Term: 2, LastLogIndex: 1000, LastLogTerm: 1}, &answer)
+				&raft.RequestPreVoteRequest{
+					RPCHeader:    s.header(1),
+					Term:         2,
+					LastLogIndex: 1000,
+					LastLogTerm:  1,
+				}, &answer)
 			return err == nil && answer.Granted
 		}
 		if !granted() {
@@ -279,7 +304,12 @@ func TestG7NoPreVoteIfVoteCannotBeStored(t *testing.T) {
 		}
 		release, written := make(chan struct{}), make(chan error)
 		// ends with release
-		go func() { written <- disk.Watch(func() error { <-release; return nil }) }()
+		go func() {
+			written <- disk.Watch(func() error {
+				<-release
+				return nil
+			})
+		}()
 		eventually(t, "the disk to count as stalled", func() bool { return disk.State() == raftstore.DiskStalled })
 		if granted() {
 			t.Error("on a stalled disk a pre-vote was granted")

@@ -78,7 +78,9 @@ func (s *linkedShard) leaveTransferUnfinished() {
 	later := &raft.RequestVoteRequest{RPCHeader: s.header(2), Term: r.CurrentTerm() + 1, LeadershipTransfer: true}
 	must(s.t, s.fakePeer(2).RequestVote("n1", "n1", later, &raft.RequestVoteResponse{}))
 	s.heal()
-	eventually(s.t, "n0 to lead in a later term", func() bool { return r.CurrentTerm() >= later.Term && r.State() == raft.Leader })
+	eventually(s.t, "n0 to lead in a later term", func() bool {
+		return r.CurrentTerm() >= later.Term && r.State() == raft.Leader
+	})
 }
 
 // contradict appends n entries to the log of the stopped node i, in the term of its last entry. No
@@ -94,7 +96,10 @@ func (s *testShard) contradict(i, n int) {
 	var entries []*raft.Log
 	for k := range n {
 		entries = append(entries, &raft.Log{Index: last + 1 + uint64(k), Term: tail.Term, Type: raft.LogCommand,
-			Data: store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("never", "acknowledged")}})})
+			Data: store.AppendEntry(nil, store.Entry{
+				Time:     1,
+				Commands: []store.Command{put("never", "acknowledged")},
+			})})
 	}
 	must(s.t, stores.Log.StoreLogs(entries))
 }
@@ -197,7 +202,8 @@ func installBesideDamagedSnapshot(t *testing.T, uncommitted int) (s *linkedShard
 	eventually(t, "raft to run", func() bool { return s.nodes[2].raft() != nil })
 	damaged = filepath.Join(s.directories[2], "snapshots", "1-1-1")
 	must(t, os.Mkdir(damaged, 0o700))
-	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version":1,"ID":"1-1-1","Index":1,"Term":1}`), 0o600))
+	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"),
+		[]byte(`{"Version":1,"ID":"1-1-1","Index":1,"Term":1}`), 0o600))
 	must(t, os.WriteFile(filepath.Join(damaged, "meta.sum"), []byte("wrong"), 0o600))
 	if _, err := s.nodes[2].stores.Snapshots.List(); err == nil {
 		t.Fatal("the damage is not noticed")
@@ -214,7 +220,8 @@ func (s *testShard) sameLogs(a, b int, index uint64) {
 	must(s.t, err)
 	for i := index; i <= last; i++ {
 		var one, other raft.Log
-		if s.nodes[a].stores.Log.GetLog(i, &one) == nil && s.nodes[b].stores.Log.GetLog(i, &other) == nil && one.Term != other.Term {
+		if s.nodes[a].stores.Log.GetLog(i, &one) == nil && s.nodes[b].stores.Log.GetLog(i, &other) == nil &&
+			one.Term != other.Term {
 			s.t.Fatalf("entry %d has term %d at n%d and %d at n%d", i, one.Term, a, other.Term, b)
 		}
 	}
@@ -238,7 +245,10 @@ func TestG8HalfDoneTruncationIsRepaired(t *testing.T) {
 		c := s.nodes[0]
 		last := c.raft().LastIndex()
 		for n := range 20 { // stored by n0 alone
-			c.raft().Apply(store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("never", fmt.Sprint(n))}}), 0)
+			c.raft().Apply(store.AppendEntry(nil, store.Entry{
+				Time:     1,
+				Commands: []store.Command{put("never", fmt.Sprint(n))},
+			}), 0)
 		}
 		eventually(t, "n0 to store what nobody else has", func() bool { return c.stores.Log.Stored() >= last+20 })
 		s.mustPutAt(s.leader(0), "meanwhile", "2")
@@ -266,7 +276,10 @@ func TestG8HalfDoneTruncationIsRepaired(t *testing.T) {
 // would delete that as the older one.
 func TestG8UnrestoredSnapshotIsRestored(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.TrailingLogs, cfg.Tuning.SnapshotRetain = 1, 1 })
+		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
+			cfg.Tuning.TrailingLogs = 1
+			cfg.Tuning.SnapshotRetain = 1
+		})
 		s.lead(0)
 		s.mustPut("k", "before")
 		s.allSee("k", "before")
@@ -280,11 +293,14 @@ func TestG8UnrestoredSnapshotIsRestored(t *testing.T) {
 		must(t, err)
 		meta, state, err := s.nodes[0].stores.Snapshots.Open(list[0].ID)
 		must(t, err)
-		sink, err := s.nodes[2].stores.Snapshots.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, transport)
+		sink, err := s.nodes[2].stores.Snapshots.Create(meta.Version, meta.Index, meta.Term, meta.Configuration,
+			meta.ConfigurationIndex, transport)
 		must(t, err)
 		_, err = io.Copy(sink, state)
 		must(t, errors.Join(err, state.Close(), sink.Close()))
-		eventually(t, "the snapshot to be restored", func() bool { return value(s.nodes[2].View(), "k") == "meanwhile" })
+		eventually(t, "the snapshot to be restored", func() bool {
+			return value(s.nodes[2].View(), "k") == "meanwhile"
+		})
 		s.heal()
 		s.mustPut("k", "after")
 		s.allSee("k", "after")

@@ -26,7 +26,9 @@ func TestG10HangingEntryIsUnknown(t *testing.T) {
 		s.logs[0].hold()
 		for n := range 2 { // the second gets through to raft only if the first gave its place back
 			var err error
-			within(t, 5*time.Second, "the write to end", func() { _, err = s.nodes[0].Propose(context.Background(), put("k", fmt.Sprint(n))) })
+			within(t, 5*time.Second, "the write to end", func() {
+				_, err = s.nodes[0].Propose(context.Background(), put("k", fmt.Sprint(n)))
+			})
 			if e, ok := err.(*Error); !ok || e.Outcome() != wire.Unknown {
 				t.Fatalf("write %d ended as %v, want unknown", n, err)
 			}
@@ -53,7 +55,9 @@ func TestG10CloseEndsWhatIsUnderWay(t *testing.T) {
 		for n := range 10 {
 			writes = append(writes, c.Start(put(fmt.Sprint("k", n), "v")))
 		}
-		eventually(t, "the window to be full", func() bool { return c.queue.inFlight() == 4 && s.logs[0].waiting.Load() > 0 })
+		eventually(t, "the window to be full", func() bool {
+			return c.queue.inFlight() == 4 && s.logs[0].waiting.Load() > 0
+		})
 		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 		defer cancel()
 		within(t, 3*time.Second, "Close to keep its deadline", func() {

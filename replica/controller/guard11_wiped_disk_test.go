@@ -43,7 +43,9 @@ func TestG11WipedNodeIsRefused(t *testing.T) {
 		s.wipe(2)
 		s.start(2)
 		text := fatalWithin(t, s.nodes[2])
-		for _, part := range []string{"n2", "wiped or swapped", "bring the old directory back", "it gets new replicas"} {
+		for _, part := range []string{
+			"n2", "wiped or swapped", "bring the old directory back", "it gets new replicas",
+		} {
 			if !strings.Contains(text, part) {
 				t.Errorf("%q does not say %q", text, part)
 			}

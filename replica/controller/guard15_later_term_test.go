@@ -25,7 +25,8 @@ func TestG15NothingOfALaterTermIsStored(t *testing.T) {
 		request.PrevLogEntry, request.PrevLogTerm = last, 0
 		request.Entries = []*raft.Log{{Index: last + 1, Term: term + 1, Type: raft.LogNoop}}
 		var response raft.AppendEntriesResponse
-		if err := s.fakePeer(2).AppendEntries("n0", "n0", request, &response); err == nil || !strings.Contains(err.Error(), "later term") {
+		err := s.fakePeer(2).AppendEntries("n0", "n0", request, &response)
+		if err == nil || !strings.Contains(err.Error(), "later term") {
 			t.Errorf("answered %+v, %v", response, err)
 		}
 		if got := s.nodes[0].raft().LastIndex(); got != last {

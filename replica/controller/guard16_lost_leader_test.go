@@ -22,7 +22,10 @@ func TestG16CandidateNamesNoLeader(t *testing.T) {
 		s.stop(1)
 		s.stop(2)
 		s.start(0)
-		eventually(t, "a candidate", func() bool { r := s.nodes[0].raft(); return r != nil && r.State() == raft.Candidate })
+		eventually(t, "a candidate", func() bool {
+			r := s.nodes[0].raft()
+			return r != nil && r.State() == raft.Candidate
+		})
 		response, err := s.installSnapshot(1, 0, view.Term(), view, snapshotBytes(t, view))
 		if err == nil || !strings.Contains(err.Error(), "is a candidate") {
 			t.Fatalf("the snapshot was answered with %+v, %v", response, err)

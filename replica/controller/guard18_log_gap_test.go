@@ -39,7 +39,8 @@ func testOldEntriesAreNotSent(t *testing.T, firstWriteHangs bool) {
 	if firstWriteHangs {
 		s.logs[elected].hold()
 	}
-	must(t, s.fakePeer(1).TimeoutNow("n3", "n3", &raft.TimeoutNowRequest{RPCHeader: s.header(1)}, &raft.TimeoutNowResponse{}))
+	must(t, s.fakePeer(1).TimeoutNow("n3", "n3", &raft.TimeoutNowRequest{RPCHeader: s.header(1)},
+		&raft.TimeoutNowResponse{}))
 	eventually(t, "n3 to be elected", func() bool { return s.nodes[elected].raft().State() == raft.Leader })
 	var gotUncommitted atomic.Bool
 	s.prepared = func(_ int, c *Controller) {

@@ -17,7 +17,8 @@ func TestG22CandidateKeepsItsMembers(t *testing.T) {
 	for name, addVoter := range map[string]func(*testing.T, *linkedShard) error{
 		"snapshot": addVoterBySnapshot,
 		"entry after a late transfer": func(t *testing.T, s *linkedShard) error {
-			must(t, s.fakePeer(0).TimeoutNow("n2", "n2", &raft.TimeoutNowRequest{RPCHeader: s.header(0)}, &raft.TimeoutNowResponse{}))
+			must(t, s.fakePeer(0).TimeoutNow("n2", "n2", &raft.TimeoutNowRequest{RPCHeader: s.header(0)},
+				&raft.TimeoutNowResponse{}))
 			return addVoterByEntry(s)
 		},
 	} {
@@ -68,15 +69,20 @@ func addVoterBySnapshot(t *testing.T, s *linkedShard) error {
 	r := s.nodes[2].raft()
 	view := s.laterView(t, r.CurrentTerm(), r.LastIndex()+5)
 	content := snapshotBytes(t, view)
-	_, err := s.installSnapshotFrom(0, 2, view.Term(), view, bytes.NewReader(content), len(content), raft.Server{ID: "n3", Address: "n3"})
+	_, err := s.installSnapshotFrom(0, 2, view.Term(), view, bytes.NewReader(content), len(content),
+		raft.Server{ID: "n3", Address: "n3"})
 	return err
 }
 
 func addVoterByEntry(s *linkedShard) error {
 	term, last := s.nodes[2].raft().CurrentTerm(), s.nodes[2].raft().LastIndex()
-	members := raft.Configuration{Servers: append(slices.Clone(s.knownMembers(2)), raft.Server{ID: "n3", Address: "n3"})}
+	members := raft.Configuration{
+		Servers: append(slices.Clone(s.knownMembers(2)), raft.Server{ID: "n3", Address: "n3"}),
+	}
 	return s.fakePeer(0).AppendEntries("n2", "n2", &raft.AppendEntriesRequest{
 		RPCHeader: s.header(0), Term: term, PrevLogEntry: last, PrevLogTerm: term,
-		Entries: []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)}},
+		Entries: []*raft.Log{
+			{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)},
+		},
 	}, &raft.AppendEntriesResponse{})
 }

@@ -12,7 +12,9 @@ func TestG23InstalledSnapshotIsNotWrittenAgain(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const late, threshold = 2, 20
 		s := newTestShard(t, 3, func(_ int, cfg *Config) {
-			cfg.Tuning.TrailingLogs, cfg.Tuning.SnapshotInterval, cfg.Tuning.SnapshotThreshold = 1, time.Second, threshold
+			cfg.Tuning.TrailingLogs = 1
+			cfg.Tuning.SnapshotInterval = time.Second
+			cfg.Tuning.SnapshotThreshold = threshold
 		})
 		write := func() {
 			for n := range threshold {

@@ -58,7 +58,9 @@ type testShard struct {
 
 func fastTuning() Tuning {
 	t := DefaultTuning()
-	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 250*time.Millisecond, 250*time.Millisecond, 250*time.Millisecond
+	t.HeartbeatTimeout = 250 * time.Millisecond
+	t.ElectionTimeout = 250 * time.Millisecond
+	t.LeaderLeaseTimeout = 250 * time.Millisecond
 	t.CommitTimeout = 5 * time.Millisecond
 	t.DiskStallTimeout, t.DiskProbeInterval = 500*time.Millisecond, 50*time.Millisecond
 	t.DiskReserveBytes, t.JournalBytes = 64<<10, 1<<20
@@ -91,13 +93,27 @@ func (s *testShard) config(i int) Config {
 	for j, m := range s.members {
 		disks[m.ID] = fmt.Sprintf("disk-%d-%d", j, s.wiped[j])
 	}
-	cfg := Config{Cluster: "test", Shard: 0, Disks: disks, Node: s.members[i].ID, ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20,
-		Members: s.members, DataDir: s.directories[i], Tuning: fastTuning(), Dial: dialFor(s.t), Logger: log}
+	cfg := Config{
+		Cluster:          "test",
+		Shard:            0,
+		Disks:            disks,
+		Node:             s.members[i].ID,
+		ShardCount:       1,
+		SlotFunction:     store.LastByte,
+		IdempotencyBytes: 1 << 20,
+		Members:          s.members,
+		DataDir:          s.directories[i],
+		Tuning:           fastTuning(),
+		Dial:             dialFor(s.t),
+		Logger:           log,
+	}
 	if s.change != nil {
 		s.change(i, &cfg)
 	}
 	cfg.Disk = raftstore.NewDisk(cfg.DataDir, cfg.Tuning.DiskReserveBytes, cfg.Tuning.DiskStallTimeout)
-	cfg.Journal = raftstore.NewJournal(cfg.DataDir, cfg.Tuning.JournalBytes, cfg.Disk, func() []string { return []string{s.directories[i]} })
+	cfg.Journal = raftstore.NewJournal(cfg.DataDir, cfg.Tuning.JournalBytes, cfg.Disk, func() []string {
+		return []string{s.directories[i]}
+	})
 	return cfg
 }
 
@@ -251,7 +267,10 @@ func must(t testing.TB, err error) {
 func within(t *testing.T, limit time.Duration, what string, f func()) {
 	t.Helper()
 	ended := make(chan struct{})
-	go func() { defer close(ended); f() }()
+	go func() {
+		defer close(ended)
+		f()
+	}()
 	select {
 	case <-ended:
 	case <-time.After(limit):

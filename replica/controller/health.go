@@ -47,7 +47,9 @@ func (h *health) run(supervisor *raftguard.Supervisor) {
 // diskFailed is called when a write by any replica of the node fails on a disk that was healthy
 // until then.
 func (h *health) diskFailed(err error) {
-	h.log.Error("the disk refused a write: this replica gives up leadership and takes no writes until the disk has space", "error", err)
+	h.log.Error(
+		"the disk refused a write: this replica gives up leadership and takes no writes until the disk has space",
+		"error", err)
 	// Pick a successor now, before raft sees the error and steps down, because only a leader can do
 	// that.
 	h.successors.sendTimeoutNow()

@@ -17,7 +17,9 @@ const idlePeriod = 200 * time.Millisecond // with the default timeouts
 // some seconds.
 func newIdleShard(t *testing.T, n int, commitTimeout time.Duration) *linkedShard {
 	s := newLinkedShard(t, n, func(_ int, cfg *Config) {
-		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Second, time.Second, time.Second
+		cfg.Tuning.HeartbeatTimeout = time.Second
+		cfg.Tuning.ElectionTimeout = time.Second
+		cfg.Tuning.LeaderLeaseTimeout = time.Second
 		cfg.Tuning.CommitTimeout = commitTimeout
 	})
 	s.lead(0)

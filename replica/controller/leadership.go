@@ -65,9 +65,14 @@ func (l *leadership) startTerm(r *raft.Raft) {
 	var commands []store.Command
 	if _, ok := l.fsm.view().Identity(); !ok {
 		commands = append(commands, store.Command{Kind: store.CommandInit, Identity: &store.Identity{
-			Cluster: l.cfg.Cluster, Shard: l.cfg.Shard, ShardCount: l.cfg.ShardCount, SlotFunction: l.cfg.SlotFunction, IdempotencyBytes: l.cfg.IdempotencyBytes,
+			Cluster:          l.cfg.Cluster,
+			Shard:            l.cfg.Shard,
+			ShardCount:       l.cfg.ShardCount,
+			SlotFunction:     l.cfg.SlotFunction,
+			IdempotencyBytes: l.cfg.IdempotencyBytes,
 		}})
-		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil { // in the same entry as Init, so that the table never exists without its settings
+		// in the same entry as Init, so that the table never exists without its settings
+		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil {
 			commands = append(commands, store.Command{Kind: store.CommandInitSettings, Settings: l.cfg.FirstSettings})
 		}
 	}
@@ -117,18 +122,21 @@ func (l *leadership) transfer(ctx context.Context, to string) error {
 	resume := l.queue.pauseForTransfer(ctx)
 	defer resume()
 	start := time.Now()
-	err = l.guard.Await(r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)), 3*l.cfg.Tuning.ElectionTimeout)
+	err = l.guard.Await(r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)),
+		3*l.cfg.Tuning.ElectionTimeout)
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return newError(wire.CodeConflict, fmt.Sprintf("leadership could not be handed to %s (%v): try again", to, err))
 	}
 	if err != nil { // the successor may already have been told to take over
-		return newError(wire.CodeUnknownOutcome, fmt.Sprintf("leadership may or may not go to %s (%v): look at cluster status", to, err))
+		return newError(wire.CodeUnknownOutcome,
+			fmt.Sprintf("leadership may or may not go to %s (%v): look at cluster status", to, err))
 	}
 	// This node has stepped down. Keep the queued writes waiting a little longer, so that their
 	// refusal can name the new leader.
 	defer time.AfterFunc(l.cfg.Tuning.ElectionTimeout/10, resume).Stop()
 	if !l.role.awaitLeader(ctx, to) {
-		return newError(wire.CodeUnknownOutcome, fmt.Sprintf("node %s did not become leader in time, and still may: look at cluster status", to))
+		return newError(wire.CodeUnknownOutcome,
+			fmt.Sprintf("node %s did not become leader in time, and still may: look at cluster status", to))
 	}
 	l.log.Info("handed over leadership", "to", to, "took", time.Since(start))
 	return nil
@@ -142,16 +150,19 @@ func (l *leadership) chooseSuccessor(ctx context.Context, r *raft.Raft, to strin
 	}
 	id := voterOn(r, to)
 	if id == "" {
-		return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is not a voter of shard %s: name one of its members", to, l.shardText))
+		return "", newError(wire.CodeConflict,
+			fmt.Sprintf("node %s is not a voter of shard %s: name one of its members", to, l.shardText))
 	}
 	if !l.peers.canLead(ctx, id) {
 		// Do not even try: after two transfers to a node that does not answer, raft refuses all
 		// writes until that node answers (hashicorp/raft#696).
-		return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is not up or not fit to lead: look at cluster status", to))
+		return "", newError(wire.CodeConflict,
+			fmt.Sprintf("node %s is not up or not fit to lead: look at cluster status", to))
 	}
 	if l.peers.newLinkProbe(id).isSlow(ctx) {
 		l.successors.avoided.add(id)
-		return "", newError(wire.CodeConflict, fmt.Sprintf("the link of node %s is very slow: repair it, or name another node", to))
+		return "", newError(wire.CodeConflict,
+			fmt.Sprintf("the link of node %s is very slow: repair it, or name another node", to))
 	}
 	return id, nil
 }
@@ -160,7 +171,9 @@ func (l *leadership) chooseSuccessor(ctx context.Context, r *raft.Raft, to strin
 func voterOn(r *raft.Raft, node string) (id string) {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if kv.NodeOf(string(s.ID)) == node && s.Suffrage == raft.Voter {
-			id = string(s.ID) // take the last match: an earlier replica on this node has lost its disk and is being replaced
+			// take the last match: an earlier replica on this node has lost its disk and is being
+			// replaced
+			id = string(s.ID)
 		}
 	}
 	return id

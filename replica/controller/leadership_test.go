@@ -96,7 +96,9 @@ func TestUnreachableFollowerIsNotBackedOff(t *testing.T) {
 // shardOfFour has the voters of a shard whose replica moves, and the default timeouts. n0 leads.
 func shardOfFour(t *testing.T) *linkedShard {
 	s := newLinkedShard(t, 4, func(_ int, cfg *Config) {
-		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Second, time.Second, time.Second
+		cfg.Tuning.HeartbeatTimeout = time.Second
+		cfg.Tuning.ElectionTimeout = time.Second
+		cfg.Tuning.LeaderLeaseTimeout = time.Second
 		cfg.Tuning.DiskStallTimeout = time.Minute
 	})
 	s.lead(0)
@@ -125,7 +127,9 @@ func testTransferWithSlowDisks(t *testing.T, diskTakes time.Duration, want wire.
 	s.logs[2].hold()
 	s.logs[3].hold()
 	inFlight := s.nodes[0].Start(put("a", "2"))
-	eventually(t, "the write to be in the log", func() bool { return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0 })
+	eventually(t, "the write to be in the log", func() bool {
+		return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0
+	})
 	transferred := make(chan error, 1)
 	go func() { transferred <- s.nodes[0].TransferLeadership(t.Context(), "n1") }()
 	time.Sleep(10 * time.Millisecond) // virtual time
@@ -158,7 +162,9 @@ func TestWritesDoNotWaitAtAFormerLeader(t *testing.T) {
 		s.logs[2].hold()
 		s.logs[3].hold()
 		s.nodes[0].Start(put("a", "2"))
-		eventually(t, "the write to be in the log", func() bool { return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0 })
+		eventually(t, "the write to be in the log", func() bool {
+			return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0
+		})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		transferred := make(chan error, 1)
@@ -167,7 +173,8 @@ func TestWritesDoNotWaitAtAFormerLeader(t *testing.T) {
 		began, waiting := time.Now(), s.nodes[0].Start(put("a", "3"))
 		s.logs[2].release()
 		s.logs[3].release()
-		if _, err := waiting.Wait(ctx); !errors.Is(err, newError(wire.CodeMisdirected, "")) || time.Since(began) > 300*time.Millisecond {
+		_, err := waiting.Wait(ctx)
+		if !errors.Is(err, newError(wire.CodeMisdirected, "")) || time.Since(began) > 300*time.Millisecond {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		<-transferred
@@ -194,7 +201,9 @@ func TestSilentLeaderIsReplacedInTime(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const timeout = 1500 * time.Millisecond
 		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
-			cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = timeout, timeout, timeout
+			cfg.Tuning.HeartbeatTimeout = timeout
+			cfg.Tuning.ElectionTimeout = timeout
+			cfg.Tuning.LeaderLeaseTimeout = timeout
 		})
 		late := 0
 		for round := range 4 {
@@ -220,7 +229,9 @@ func TestSilentLeaderIsReplacedInTime(t *testing.T) {
 func TestShardElectsSoonAfterAllReplicasWereDown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 3, func(_ int, cfg *Config) {
-			cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
+			cfg.Tuning.HeartbeatTimeout = time.Hour
+			cfg.Tuning.ElectionTimeout = time.Hour
+			cfg.Tuning.LeaderLeaseTimeout = time.Hour
 			cfg.Tuning.DiskStallTimeout = time.Hour // a slow disk must not spoil the only election
 		})
 		s.electFirst(0)

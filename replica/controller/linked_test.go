@@ -114,7 +114,8 @@ func (s *testShard) electFirst(i int) {
 	})
 	id := s.members[i].ID
 	other := (i + 1) % len(s.nodes)
-	must(s.t, s.fakePeer(other).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: s.header(other)}, &raft.TimeoutNowResponse{}))
+	must(s.t, s.fakePeer(other).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id),
+		&raft.TimeoutNowRequest{RPCHeader: s.header(other)}, &raft.TimeoutNowResponse{}))
 	eventually(s.t, id+" to lead", s.nodes[i].Leading)
 }
 
@@ -156,8 +157,17 @@ func neverElects(cfg *Config) {
 func (s *testShard) fakePeer(i int) *raft.NetworkTransport {
 	s.t.Helper()
 	id := s.directory(i).Identity()
-	stream := fakePeerStream{s: s, self: peer.Identity{Cluster: id.Cluster, Shard: id.Shard, Node: id.Node, Disk: id.Disk}, closed: make(chan struct{})}
-	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: stream, MaxPool: 1, Timeout: 10 * time.Second, Logger: hclog.NewNullLogger()})
+	stream := fakePeerStream{
+		s:      s,
+		self:   peer.Identity{Cluster: id.Cluster, Shard: id.Shard, Node: id.Node, Disk: id.Disk},
+		closed: make(chan struct{}),
+	}
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:  stream,
+		MaxPool: 1,
+		Timeout: 10 * time.Second,
+		Logger:  hclog.NewNullLogger(),
+	})
 	s.t.Cleanup(func() { transport.Close() })
 	return transport
 }
@@ -173,16 +183,27 @@ func (p fakePeerStream) Dial(address raft.ServerAddress, timeout time.Duration) 
 	defer cancel()
 	for _, m := range p.s.members {
 		if m.ID == string(address) {
-			conn, _, err := (*peer.Security)(nil).Dial(ctx, p.self, peer.Raft, peer.Target{Address: m.PeerAddress, Shard: p.self.Shard, Node: m.ID, Dial: dialFor(p.s.t)})
+			conn, _, err := (*peer.Security)(nil).Dial(ctx, p.self, peer.Raft, peer.Target{
+				Address: m.PeerAddress,
+				Shard:   p.self.Shard,
+				Node:    m.ID,
+				Dial:    dialFor(p.s.t),
+			})
 			return conn, err
 		}
 	}
 	return nil, net.ErrClosed
 }
 
-func (p fakePeerStream) Accept() (net.Conn, error) { <-p.closed; return nil, net.ErrClosed }
-func (p fakePeerStream) Close() error              { close(p.closed); return nil }
-func (p fakePeerStream) Addr() net.Addr            { return &net.UnixAddr{Name: p.self.Node} }
+func (p fakePeerStream) Accept() (net.Conn, error) {
+	<-p.closed
+	return nil, net.ErrClosed
+}
+func (p fakePeerStream) Close() error {
+	close(p.closed)
+	return nil
+}
+func (p fakePeerStream) Addr() net.Addr { return &net.UnixAddr{Name: p.self.Node} }
 
 // header is what raft puts at the head of a message from node i.
 func (s *testShard) header(i int) raft.RPCHeader { return raftguard.Header(s.members[i].ID) }

@@ -72,7 +72,8 @@ func (p linkProbe) staysSlow(ctx context.Context, limit, period time.Duration) b
 	defer cancel()
 	for probing.Err() == nil {
 		start := time.Now()
-		if _, ok := p.suspect.call(probing, controlFrame{kind: controlProbe, index: probeBytes}); ok && time.Since(start) < limit {
+		_, ok := p.suspect.call(probing, controlFrame{kind: controlProbe, index: probeBytes})
+		if ok && time.Since(start) < limit {
 			return false
 		}
 		await.Sleep(probing, limit-time.Since(start))

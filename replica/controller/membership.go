@@ -54,9 +54,11 @@ func (m *membership) change(ctx context.Context, change kv.MemberAction, id stri
 	case errors.Is(err, raft.ErrNotLeader):
 		return m.role.misdirected()
 	case strings.Contains(err.Error(), "configuration changed since"): // raft exports no variable for this error
-		return newError(wire.CodeConflict, "the members of shard "+m.shardText+" have changed since this membership change was planned")
+		return newError(wire.CodeConflict,
+			"the members of shard "+m.shardText+" have changed since this membership change was planned")
 	}
-	return newError(wire.CodeUnknownOutcome, fmt.Sprintf("member %s of shard %s may or may not have changed: %v", id, m.shardText, err))
+	return newError(wire.CodeUnknownOutcome,
+		fmt.Sprintf("member %s of shard %s may or may not have changed: %v", id, m.shardText, err))
 }
 
 // isDone reports whether a change was made and committed already.
@@ -97,8 +99,10 @@ func (m *membership) checkChange(change kv.MemberAction, id string) error {
 	case change == kv.RemoveMember && len(m.fsm.view().SplitSnapshots()) > 0:
 		// If a replica of the new shard restarts, it needs the split snapshot that the parent's
 		// replica on the same node keeps.
-		return newError(wire.CodeConflict, "shard "+m.shardText+" has just split: its replicas stay until the new shard has snapshots")
-	case change == kv.PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) && !m.isDone(change, id):
+		return newError(wire.CodeConflict,
+			"shard "+m.shardText+" has just split: its replicas stay until the new shard has snapshots")
+	case change == kv.PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) &&
+		!m.isDone(change, id):
 		return newError(wire.CodeConflict, id+" is not a learner of shard "+m.shardText)
 	}
 	return nil

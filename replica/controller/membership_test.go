@@ -39,7 +39,8 @@ func TestMembersChangeOnlyAsPlanned(t *testing.T) {
 		} {
 			err := leader.ChangeMember(t.Context(), test.change, test.id, test.configuration)
 			var refusal *Error
-			if !errors.As(err, &refusal) || refusal.Code != wire.CodeConflict || !strings.Contains(err.Error(), test.want) {
+			if !errors.As(err, &refusal) || refusal.Code != wire.CodeConflict ||
+				!strings.Contains(err.Error(), test.want) {
 				t.Errorf("%s: %v, want a refusal with %q", name, err, test.want)
 			}
 		}
@@ -60,8 +61,13 @@ func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
 		planned := leader.View().Configuration().Index
 		s.logs[1].hold()
 		s.logs[2].hold()
-		split := leader.Start(store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2}})
-		eventually(t, "the split to be in the log", func() bool { return s.logs[1].waiting.Load() > 0 && s.logs[2].waiting.Load() > 0 })
+		split := leader.Start(store.Command{
+			Kind:  store.CommandSplit,
+			Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2},
+		})
+		eventually(t, "the split to be in the log", func() bool {
+			return s.logs[1].waiting.Load() > 0 && s.logs[2].waiting.Load() > 0
+		})
 		removed := make(chan error, 1)
 		go func() { removed <- leader.ChangeMember(t.Context(), kv.RemoveMember, "n2", planned) }()
 		s.logs[1].release()
@@ -83,7 +89,10 @@ func TestRemovalThatWaitsForASplitWritesNothing(t *testing.T) {
 		s.lead(0)
 		s.mustPut("a", "1")
 		leader := s.nodes[0]
-		if _, err := leader.Propose(t.Context(), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2}}); err != nil {
+		if _, err := leader.Propose(t.Context(), store.Command{
+			Kind:  store.CommandSplit,
+			Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2},
+		}); err != nil {
 			t.Fatal(err)
 		}
 		before := leader.raft().LastIndex()
@@ -102,7 +111,8 @@ func TestReadsGoOnAfterARefusedRemoval(t *testing.T) {
 		s.mustPut("a", "1")
 		leader := s.nodes[s.leader()]
 		follower := s.nodes[(s.leader()+1)%3]
-		if err := leader.ChangeMember(t.Context(), kv.RemoveMember, follower.ID(), leader.View().Configuration().Index+1); err == nil {
+		err := leader.ChangeMember(t.Context(), kv.RemoveMember, follower.ID(), leader.View().Configuration().Index+1)
+		if err == nil {
 			t.Fatal("a removal that was planned on another configuration was made")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -120,13 +130,19 @@ func TestRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
 		s := shardOfFour(t)
 		removed := s.nodes[3]
 		eventually(t, "the follower to answer stale reads", removed.HasCaughtUp)
-		must(t, s.nodes[0].ChangeMember(t.Context(), kv.RemoveMember, removed.ID(), s.nodes[0].View().Configuration().Index))
+		must(t,
+			s.nodes[0].ChangeMember(t.Context(), kv.RemoveMember, removed.ID(),
+				s.nodes[0].View().Configuration().Index))
 		for leader := range 2 { // the removed replica does not hear of the second one
 			must(t, s.nodes[0].TransferLeadership(t.Context(), s.nodes[leader].Node()))
 			s.mustPutAt(leader, "a", "2")
 			began := time.Now()
-			_, _, err := removed.Read(t.Context(), ReadOptions{Consistency: wire.Linearizable, Timeout: 3 * time.Second})
-			if took := time.Since(began); !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
+			_, _, err := removed.Read(t.Context(), ReadOptions{
+				Consistency: wire.Linearizable,
+				Timeout:     3 * time.Second,
+			})
+			took := time.Since(began)
+			if !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
 				t.Errorf("n%d leads, after %s: %v", leader, took, err)
 			}
 		}

@@ -28,7 +28,9 @@ func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 	if registerer == nil {
 		registerer = prometheus.NewRegistry()
 	}
-	m := &metrics{registerer: prometheus.WrapRegistererWith(prometheus.Labels{"node": node, "shard": shard}, registerer)}
+	m := &metrics{
+		registerer: prometheus.WrapRegistererWith(prometheus.Labels{"node": node, "shard": shard}, registerer),
+	}
 	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
 		h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 		m.add(h)
@@ -39,12 +41,16 @@ func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 		m.add(n)
 		return n
 	}
-	m.logWrite = histogram("kvorum_log_write_seconds", "Time to write log entries to the journal, durably.", prometheus.ExponentialBuckets(0.0001, 2, 17))
-	m.batchOperations = histogram("kvorum_batch_operations", "Operations packed into one log entry.", prometheus.ExponentialBuckets(1, 2, 11))
+	m.logWrite = histogram("kvorum_log_write_seconds", "Time to write log entries to the journal, durably.",
+		prometheus.ExponentialBuckets(0.0001, 2, 17))
+	m.batchOperations = histogram("kvorum_batch_operations", "Operations packed into one log entry.",
+		prometheus.ExponentialBuckets(1, 2, 11))
 	m.batchBytes = histogram("kvorum_batch_bytes", "Size of one log entry.", prometheus.ExponentialBuckets(64, 4, 9))
-	m.readRound = histogram("kvorum_read_round_readers", "Reads that shared one ReadIndex round.", prometheus.ExponentialBuckets(1, 2, 11))
+	m.readRound = histogram("kvorum_read_round_readers", "Reads that shared one ReadIndex round.",
+		prometheus.ExponentialBuckets(1, 2, 11))
 	m.refused = counter("kvorum_writes_refused_total", "Writes refused because too many were waiting.")
-	m.lateSnapshots = counter("kvorum_late_snapshots_total", "InstallSnapshot messages refused because this replica already had the snapshot's entries.")
+	m.lateSnapshots = counter("kvorum_late_snapshots_total",
+		"InstallSnapshot messages refused because this replica already had the snapshot's entries.")
 	m.restores = counter("kvorum_snapshot_restores_total", "Snapshots restored into the state machine.")
 	m.repairs = counter("kvorum_raft_repairs_total", "Times the raft instance was replaced because it was stuck.")
 	return m
@@ -72,27 +78,46 @@ func (c *Controller) addGauges() {
 		}
 		return 0
 	})
-	gauge("kvorum_applied_index", "Newest log index applied to the state machine.", nil, func() float64 { return float64(c.View().Index()) })
-	gauge("kvorum_leader", "1 if this replica leads its shard and has applied an entry of its term.", nil, func() float64 { return flag(c.Leading()) })
+	gauge("kvorum_applied_index", "Newest log index applied to the state machine.", nil, func() float64 {
+		return float64(c.View().Index())
+	})
+	gauge("kvorum_leader", "1 if this replica leads its shard and has applied an entry of its term.", nil,
+		func() float64 { return flag(c.Leading()) })
 	gauge("kvorum_ready", "1 if this replica is ready.", nil, func() float64 { return flag(len(c.NotReady()) == 0) })
 	gauge("kvorum_disk_state", "0 ok, 1 full, 2 stalled.", nil, func() float64 { return float64(c.disk.State()) })
-	gauge("kvorum_epoch", "Slot table epoch that this shard uses.", nil, func() float64 { return float64(c.View().Epoch()) })
+	gauge("kvorum_epoch", "Slot table epoch that this shard uses.", nil, func() float64 {
+		return float64(c.View().Epoch())
+	})
 	gauge("kvorum_keys", "Keys in this shard.", nil, func() float64 { return float64(c.View().Keys()) })
-	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "data"}, func() float64 { return float64(c.View().DataBytes()) })
-	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "idempotency"}, func() float64 { return float64(c.View().IdempotencyBytes()) })
-	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "log_cache"}, func() float64 { return float64(c.stores.Log.CachedBytes()) })
-	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "restore"}, func() float64 { return float64(c.fsm.machine.Restoring()) })
-	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "writes"}, func() float64 { return float64(c.quota.reserved.Load()) })
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "data"}, func() float64 {
+		return float64(c.View().DataBytes())
+	})
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "idempotency"}, func() float64 {
+		return float64(c.View().IdempotencyBytes())
+	})
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "log_cache"}, func() float64 {
+		return float64(c.stores.Log.CachedBytes())
+	})
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "restore"}, func() float64 {
+		return float64(c.fsm.machine.Restoring())
+	})
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "writes"}, func() float64 {
+		return float64(c.quota.reserved.Load())
+	})
 	gauge("kvorum_queue_bytes", "Bytes of writes waiting to be proposed.", nil, func() float64 {
 		_, bytes := c.queue.queued()
 		return float64(bytes)
 	})
-	gauge("kvorum_memory_quota_bytes", "Puts are refused beyond this much memory.", nil, func() float64 { return float64(c.cfg.MemoryQuota) })
+	gauge("kvorum_memory_quota_bytes", "Puts are refused beyond this much memory.", nil, func() float64 {
+		return float64(c.cfg.MemoryQuota)
+	})
 	gauge("kvorum_queue_operations", "Writes waiting to be proposed.", nil, func() float64 {
 		operations, _ := c.queue.queued()
 		return float64(operations)
 	})
-	gauge("kvorum_entries_in_flight", "Log entries proposed and not yet applied.", nil, func() float64 { return float64(c.queue.inFlight()) })
+	gauge("kvorum_entries_in_flight", "Log entries proposed and not yet applied.", nil, func() float64 {
+		return float64(c.queue.inFlight())
+	})
 	gauge("kvorum_snapshot_age_seconds", "Age of the newest snapshot; -1 without one.", nil, c.fsm.snapshots.age)
 }
 

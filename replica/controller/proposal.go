@@ -43,12 +43,14 @@ func (p *Proposal) Wait(ctx context.Context) (kv.Applied, error) {
 	case <-ctx.Done():
 		if p.state.CompareAndSwap(proposalQueued, proposalCancelled) {
 			p.quota.release(p)
-			return kv.Applied{}, newError(wire.CodeOverloaded, "the request timed out before the write was proposed: try again, or give it more time")
+			return kv.Applied{}, newError(wire.CodeOverloaded,
+				"the request timed out before the write was proposed: try again, or give it more time")
 		}
 		select { // the write may have finished just as ctx ended
 		case <-p.done:
 		default:
-			return kv.Applied{}, newError(wire.CodeUnknownOutcome, "the request timed out while the write was in progress: read the key, or repeat the write under its Idempotency-Key")
+			return kv.Applied{}, newError(wire.CodeUnknownOutcome, "the request timed out while the write was in "+
+				"progress: read the key, or repeat the write under its Idempotency-Key")
 		}
 	}
 	return p.ended()

@@ -19,13 +19,15 @@ import (
 //
 // Propose makes one attempt. If a transaction holds a key, the result is store.Locked.
 func (c *Controller) Propose(ctx context.Context, command store.Command) (kv.Applied, error) {
-	if command.Kind == store.CommandSplit { // a split must not overlap with a membership change: see membership.checkChange
+	// a split must not overlap with a membership change: see membership.checkChange
+	if command.Kind == store.CommandSplit {
 		c.membership.changing.Lock()
 		defer c.membership.changing.Unlock()
 	}
 	spansShards := command.SpansShards()
 	mayBeRepeated := spansShards && command.IdempotencyKey != "" && c.View().Remembers(&command)
-	if spansShards && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // only the leader refuses early, because a follower's view may be out of date
+	// only the leader refuses early, because a follower's view may be out of date
+	if spansShards && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() {
 		return c.applied(store.Result{Code: store.Locked}, 0, 0), nil
 	}
 	if !c.IsNoOp(&command) {
@@ -58,7 +60,9 @@ func (e *env) applied(result store.Result, term, index uint64) kv.Applied {
 func (c *Controller) PrepareSplit(leaving store.BucketSet) { c.fsm.machine.PrepareSplit(leaving) }
 
 // ConfirmNoOp answers a command from the view of a linearizable read, if it would change nothing.
-func (c *Controller) ConfirmNoOp(view *store.View, read wire.Receipt, command store.Command) (applied kv.Applied, isNoOp bool) {
+func (c *Controller) ConfirmNoOp(
+	view *store.View, read wire.Receipt, command store.Command,
+) (applied kv.Applied, isNoOp bool) {
 	result, isNoOp := c.dryRun(view, &command)
 	return c.applied(result, read.Term, read.Index), isNoOp
 }
@@ -117,7 +121,9 @@ func notDecided(ctx context.Context, err error) error {
 		return err
 	}
 	if ctx.Err() != nil {
-		return newError(wire.CodeOverloaded, "the request timed out before the write was proposed: try again, or give it more time")
+		return newError(wire.CodeOverloaded,
+			"the request timed out before the write was proposed: try again, or give it more time")
 	}
-	return newError(wire.CodeNoLeader, "no majority confirmed in time whether this write has an effect: nothing was written, try again")
+	return newError(wire.CodeNoLeader,
+		"no majority confirmed in time whether this write has an effect: nothing was written, try again")
 }

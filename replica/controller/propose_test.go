@@ -37,7 +37,8 @@ func TestWriteWithoutEffectIsNotLogged(t *testing.T) {
 		} {
 			applied, err := c.Propose(context.Background(), test.command)
 			must(t, err)
-			if applied.Result.Code != test.code || applied.Result.Revision != test.revision || applied.Receipt.Index < before || applied.Receipt.Node != c.Node() {
+			if applied.Result.Code != test.code || applied.Result.Revision != test.revision ||
+				applied.Receipt.Index < before || applied.Receipt.Node != c.Node() {
 				t.Errorf("%+v: %+v", test.command, applied)
 			}
 		}
@@ -47,7 +48,8 @@ func TestWriteWithoutEffectIsNotLogged(t *testing.T) {
 		under := when(put("present", "w"), store.IfAbsent, 0)
 		under.IdempotencyKey = "key"
 		for range 5 { // the "no" is remembered, once
-			if applied, err := c.Propose(context.Background(), under); err != nil || applied.Result.Code != store.PreconditionFailed {
+			applied, err := c.Propose(context.Background(), under)
+			if err != nil || applied.Result.Code != store.PreconditionFailed {
 				t.Errorf("%+v, %v", applied, err)
 			}
 		}
@@ -68,11 +70,20 @@ func TestOnlyTheLeaderSaysThatKeysAreLocked(t *testing.T) {
 		leader := s.leader()
 		key := []byte("k")
 		prepare := func(id byte) store.Command {
-			return store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &store.Transaction{ID: store.TransactionID{id}, Then: []store.Command{put("k", "v")}, Keys: [][]byte{key}}}
+			return store.Command{
+				Kind: store.CommandPrepare,
+				Key:  key,
+				Transaction: &store.Transaction{
+					ID:   store.TransactionID{id},
+					Then: []store.Command{put("k", "v")},
+					Keys: [][]byte{key},
+				},
+			}
 		}
 		_, err := s.nodes[leader].Propose(t.Context(), prepare(1))
 		must(t, err)
-		if applied, err := s.nodes[leader].Propose(t.Context(), prepare(2)); err != nil || applied.Result.Code != store.Locked {
+		if applied, err := s.nodes[leader].Propose(t.Context(), prepare(2)); err != nil ||
+			applied.Result.Code != store.Locked {
 			t.Errorf("the leader says %s, %v", applied.Result.Code, err)
 		}
 		other := s.nodes[(leader+1)%3]
@@ -150,7 +161,12 @@ func TestRepeatedPrepareIsRecognizedDespiteLocks(t *testing.T) {
 		s := newTestShard(t, 1, nil)
 		key := []byte("k")
 		step := func(kind store.CommandKind, id byte, idempotencyKey string) store.Result {
-			command := store.Command{Kind: kind, Key: key, IdempotencyKey: idempotencyKey, Transaction: &store.Transaction{Then: []store.Command{put("k", "v")}}}
+			command := store.Command{
+				Kind:           kind,
+				Key:            key,
+				IdempotencyKey: idempotencyKey,
+				Transaction:    &store.Transaction{Then: []store.Command{put("k", "v")}},
+			}
 			if kind == store.CommandPrepare {
 				command.Transaction.ID, command.Transaction.Keys = store.TransactionID{id}, [][]byte{key}
 			}

@@ -45,7 +45,7 @@ func (q *proposalQueue) mayPropose() bool {
 	if len(q.mu.queue) == 0 || q.mu.hold.id != "" {
 		return false
 	}
-	return q.isFull() || q.mu.inFlight == 0 || q.mu.inFlight < window.entries && !q.mu.inGap
+	return q.isFull() || q.mu.inFlight == 0 || (q.mu.inFlight < window.entries && !q.mu.inGap)
 }
 
 // isFull reports whether enough writes are queued to fill an entry. The caller holds mu.
@@ -188,7 +188,8 @@ func (q *proposalQueue) close() {
 	q.mu.Unlock()
 	for _, p := range queue {
 		if p.state.CompareAndSwap(proposalQueued, proposalCancelled) {
-			p.finish(kv.Applied{}, newError(wire.CodeDraining, "node "+q.cfg.Node+" is shutting down: ask another node"))
+			p.finish(kv.Applied{},
+				newError(wire.CodeDraining, "node "+q.cfg.Node+" is shutting down: ask another node"))
 		}
 	}
 }

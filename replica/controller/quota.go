@@ -41,7 +41,8 @@ func addsRow(command *store.Command) bool {
 		return true
 	case store.CommandTransact, store.CommandPrepare, store.CommandCommit:
 		adds := func(c store.Command) bool { return addsRow(&c) }
-		return slices.ContainsFunc(command.Transaction.Then, adds) || slices.ContainsFunc(command.Transaction.Else, adds)
+		return slices.ContainsFunc(command.Transaction.Then, adds) ||
+			slices.ContainsFunc(command.Transaction.Else, adds)
 	}
 	return false
 }
@@ -67,13 +68,16 @@ func (q *quota) reserve(p *Proposal) *Error {
 	n := footprint(&p.command, p.size)
 	reserved := q.reserved.Add(n)
 	if addsRow(&p.command) {
-		if held := q.held() + q.cfg.MemoryElsewhere(); held+reserved > q.cfg.MemoryQuota && !keepsSize(q.fsm.view(), &p.command) {
+		held := q.held() + q.cfg.MemoryElsewhere()
+		if held+reserved > q.cfg.MemoryQuota && !keepsSize(q.fsm.view(), &p.command) {
 			q.reserved.Add(-n)
 			if held+n <= q.cfg.MemoryQuota {
 				q.metrics.refused.Inc()
-				return newError(wire.CodeOverloaded, "the rest of the memory quota is reserved by writes in progress: slow down and try again")
+				return newError(wire.CodeOverloaded,
+					"the rest of the memory quota is reserved by writes in progress: slow down and try again")
 			}
-			return newError(wire.CodeMemoryQuota, "the memory quota is used up: delete keys, raise --memory-quota (embedded: Config.MemoryQuota), or add a node; deletes and reads still work")
+			return newError(wire.CodeMemoryQuota, "the memory quota is used up: delete keys, raise --memory-quota "+
+				"(embedded: Config.MemoryQuota), or add a node; deletes and reads still work")
 		}
 	}
 	p.reserved = n

@@ -47,7 +47,11 @@ func TestMemoryQuota(t *testing.T) {
 		for n := range stored / 2 {
 			command := store.Command{Kind: store.CommandDelete, Key: []byte(fmt.Sprint("k", n))}
 			if n%2 == 0 {
-				command = store.Command{Kind: store.CommandTransact, Key: command.Key, Transaction: &store.Transaction{Then: []store.Command{command}}}
+				command = store.Command{
+					Kind:        store.CommandTransact,
+					Key:         command.Key,
+					Transaction: &store.Transaction{Then: []store.Command{command}},
+				}
 			}
 			if _, err := c.Propose(ctx, command); err != nil {
 				t.Fatalf("deletes must go on: %v", err)
@@ -65,7 +69,11 @@ func TestOnlyDataUsesUpTheQuota(t *testing.T) {
 	const quota = 128 << 10
 	for name, write := range map[string]func(n int) store.Command{
 		"idempotency keys": func(n int) store.Command {
-			return store.Command{Kind: store.CommandDelete, Key: fmt.Append(nil, "absent", n), IdempotencyKey: fmt.Sprint(n)}
+			return store.Command{
+				Kind:           store.CommandDelete,
+				Key:            fmt.Append(nil, "absent", n),
+				IdempotencyKey: fmt.Sprint(n),
+			}
 		},
 		"log cache": func(int) store.Command { return put("same", strings.Repeat("x", 100)) },
 	} {
@@ -149,9 +157,13 @@ func TestReservationsAreReleased(t *testing.T) {
 		s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.QueueOperations = 2 })
 		c := s.nodes[0]
 		ctx, cancel := context.WithCancel(context.Background())
-		cancelled := []*Proposal{c.Start(put("a", "1")), c.Start(store.Command{Kind: store.CommandDelete, Key: []byte("b"), IdempotencyKey: "i"})}
+		cancelled := []*Proposal{
+			c.Start(put("a", "1")),
+			c.Start(store.Command{Kind: store.CommandDelete, Key: []byte("b"), IdempotencyKey: "i"}),
+		}
 		before := c.quota.reserved.Load()
-		if _, err := c.Start(put("c", "1")).Wait(context.Background()); !errors.Is(err, newError(wire.CodeOverloaded, "")) {
+		_, err := c.Start(put("c", "1")).Wait(context.Background())
+		if !errors.Is(err, newError(wire.CodeOverloaded, "")) {
 			t.Fatal(err)
 		}
 		if c.quota.reserved.Load() != before || before == 0 {
@@ -183,7 +195,12 @@ func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
 		lock, sequenced := put("lock", "v"), put("sequenced", "v")
 		lock.TTL, lock.IdempotencyKey = 60_000, "lock"
 		sequenced.IdempotencyKey, sequenced.Number = "sequenced", 1
-		transaction := store.Command{Kind: store.CommandTransact, Key: []byte("t"), IdempotencyKey: "t", Transaction: &store.Transaction{Then: []store.Command{put("t", "v")}}}
+		transaction := store.Command{
+			Kind:           store.CommandTransact,
+			Key:            []byte("t"),
+			IdempotencyKey: "t",
+			Transaction:    &store.Transaction{Then: []store.Command{put("t", "v")}},
+		}
 		for _, isFull := range []bool{false, true} {
 			for _, command := range []store.Command{lock, sequenced, transaction} {
 				if applied, err := c.Propose(t.Context(), command); err != nil || applied.Result.Replayed != isFull {
@@ -192,11 +209,15 @@ func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
 			}
 			elsewhere.Store(c.cfg.MemoryQuota)
 		}
-		if _, err := c.Propose(t.Context(), store.Command{Kind: store.CommandSetExpiry, Key: lock.Key, TTL: 60_000}); err != nil {
+		_, err := c.Propose(t.Context(), store.Command{Kind: store.CommandSetExpiry, Key: lock.Key, TTL: 60_000})
+		if err != nil {
 			t.Errorf("the renewal: %v", err)
 		}
 		sequenced.Number++
-		for _, command := range []store.Command{sequenced, {Kind: store.CommandSetExpiry, Key: []byte("plain"), TTL: 60_000}} {
+		for _, command := range []store.Command{
+			sequenced,
+			{Kind: store.CommandSetExpiry, Key: []byte("plain"), TTL: 60_000},
+		} {
 			if _, err := c.Propose(t.Context(), command); !errors.Is(err, newError(wire.CodeMemoryQuota, "")) {
 				t.Errorf("%s needs more memory, and got %v", command.Key, err)
 			}

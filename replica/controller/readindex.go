@@ -76,7 +76,8 @@ func (ri *readIndex) unconfirmedPoint(r *raft.Raft) (readPoint, *Error) {
 		return readPoint{}, ri.role.misdirected()
 	}
 	if ri.role.readyTerm.Load() != term {
-		return readPoint{}, newError(wire.CodeNoLeader, "node "+ri.cfg.Node+" has just been elected and has not applied an entry of its term yet: try again")
+		return readPoint{}, newError(wire.CodeNoLeader,
+			"node "+ri.cfg.Node+" has just been elected and has not applied an entry of its term yet: try again")
 	}
 	index := r.CommitIndex()
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
@@ -97,7 +98,8 @@ func (ri *readIndex) pointForAsker(request controlFrame, asker raft.ServerID) (p
 		return readPoint{}, false
 	}
 	applied, newest := ri.fsm.view().Configuration(), r.GetConfiguration().Configuration().Servers
-	if applied.Index != request.index || !slices.Equal(applied.Voters, raftguard.Voters(newest)) { // rule W5: the asker must know the leader's current voters
+	// rule W5: the asker must know the leader's current voters
+	if applied.Index != request.index || !slices.Equal(applied.Voters, raftguard.Voters(newest)) {
 		return readPoint{}, false
 	}
 	// Replicates checks the term again, which proves that the voters read above are not those of a
@@ -123,10 +125,12 @@ func (ri *readIndex) followerRound(ctx context.Context) (readPoint, *Error) {
 	}
 	reply := ri.askLeader(ctx, leader, r.CurrentTerm())
 	if reply.answer == controlNoFollower {
-		return readPoint{}, newError(wire.CodeNotReady, "node "+ri.cfg.Node+" gets no entries of shard "+ri.shardText+" from its last leader: ask another node")
+		return readPoint{}, newError(wire.CodeNotReady,
+			"node "+ri.cfg.Node+" gets no entries of shard "+ri.shardText+" from its last leader: ask another node")
 	}
 	if reply.answer != controlYes && reply.answer != controlWitness {
-		return readPoint{}, newError(wire.CodeNoLeader, "the leader of shard "+ri.shardText+" ("+leader+") did not confirm the read: try again")
+		return readPoint{}, newError(wire.CodeNoLeader,
+			"the leader of shard "+ri.shardText+" ("+leader+") did not confirm the read: try again")
 	}
 	point := readPoint{term: reply.term, index: reply.index, started: started}
 	if ri.fsm.view().Index() < point.index {

@@ -23,11 +23,15 @@ func TestReadRoundStartsAfterItsReaders(t *testing.T) {
 		readers := rapid.IntRange(2, 40).Draw(t, "readers")
 		var clock atomic.Int64
 		step := make(chan struct{})
-		b := &readRounds{ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
-			at := clock.Add(1)
-			<-step
-			return readPoint{index: uint64(at)}, nil
-		}}
+		b := &readRounds{
+			ctx:  context.Background(),
+			note: func(int) {},
+			round: func(context.Context) (readPoint, *Error) {
+				at := clock.Add(1)
+				<-step
+				return readPoint{index: uint64(at)}, nil
+			},
+		}
 		read := b.waitUntimed
 		if rapid.Bool().Draw(t, "wait") {
 			read = func() (readPoint, *Error) { return b.wait(context.Background()) }
@@ -91,7 +95,8 @@ func TestReadRoundsAreClosedWhileTheyRun(t *testing.T) {
 				readers.Go(func() {
 					came := time.Now()
 					if point, _ := b.waitUntimed(); point.started.Before(came) || time.Since(came) > c.longest {
-						t.Errorf("rounds of %v: a reader got one that began %v after it came", c.roundTrip, point.started.Sub(came))
+						t.Errorf("rounds of %v: a reader got one that began %v after it came",
+							c.roundTrip, point.started.Sub(came))
 					}
 				})
 			}

@@ -52,7 +52,8 @@ func (b *readRounds) wait(ctx context.Context) (readPoint, *Error) {
 	case <-mine.done:
 		return mine.point, mine.err
 	case <-ctx.Done():
-		return readPoint{}, newError(wire.CodeReadTimeout, "the read was not confirmed by a majority in time: try again")
+		return readPoint{}, newError(wire.CodeReadTimeout,
+			"the read was not confirmed by a majority in time: try again")
 	}
 }
 
@@ -81,7 +82,7 @@ func (b *readRounds) join() *sharedRound {
 // claimOpenRound reports whether the open round may start now. If so, the caller is responsible for
 // running it. The caller holds mu.
 func (b *readRounds) claimOpenRound() bool {
-	hasRoom := b.mu.running == 0 || b.mu.running < b.mu.window.entries && !b.mu.inGap
+	hasRoom := b.mu.running == 0 || (b.mu.running < b.mu.window.entries && !b.mu.inGap)
 	if b.mu.open == nil || b.mu.gathering || !hasRoom {
 		return false
 	}

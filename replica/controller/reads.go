@@ -48,7 +48,8 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, wire.Rec
 		consistency = wire.Linearizable
 	}
 	if consistency != wire.Linearizable && !rd.life.caughtUp.Load() {
-		return nil, wire.Receipt{}, newError(wire.CodeNotReady, "node "+rd.cfg.Node+" has not caught up since its start: ask another node")
+		return nil, wire.Receipt{}, newError(wire.CodeNotReady,
+			"node "+rd.cfg.Node+" has not caught up since its start: ask another node")
 	}
 	var end time.Time
 	if o.Timeout > 0 {
@@ -120,13 +121,15 @@ func (rd *reads) waitIndex(ctx context.Context, end time.Time, index uint64) (*s
 	if state := rd.disk.State(); state != raftstore.DiskOK && rd.stores.Log.Stored() < index {
 		// With a failed disk the missing entries will not arrive soon. Fail immediately, so that
 		// the router can ask another replica before the client gives up.
-		return nil, newError(wire.CodeReadTimeout, "node "+rd.cfg.Node+" lacks entries, and its disk is "+state.String()+": try again")
+		return nil, newError(wire.CodeReadTimeout,
+			"node "+rd.cfg.Node+" lacks entries, and its disk is "+state.String()+": try again")
 	}
 	ctx, cancel := until(ctx, end)
 	defer cancel()
 	v, err := rd.fsm.waitView(ctx, func(v *store.View) bool { return v.Index() >= index })
 	if err != nil {
-		return nil, newError(wire.CodeReadTimeout, "node "+rd.cfg.Node+" has not applied what was committed when the read began: try again")
+		return nil, newError(wire.CodeReadTimeout,
+			"node "+rd.cfg.Node+" has not applied what was committed when the read began: try again")
 	}
 	return v, nil
 }

@@ -40,7 +40,8 @@ func TestReadDuringElection(t *testing.T) {
 				t.Errorf("stale read at n%d: %q, %v", i, got, err)
 			}
 		}
-		must(t, s.fakePeer(0).TimeoutNow("n1", "n1", &raft.TimeoutNowRequest{RPCHeader: s.header(0)}, &raft.TimeoutNowResponse{}))
+		must(t, s.fakePeer(0).TimeoutNow("n1", "n1", &raft.TimeoutNowRequest{RPCHeader: s.header(0)},
+			&raft.TimeoutNowResponse{}))
 		for _, i := range []int{1, 2} {
 			eventually(t, "the new leader to answer reads", func() bool {
 				got, err := s.get(i, "k", wire.Linearizable)
@@ -115,11 +116,15 @@ func TestFreshnessIsThatOfNewestRound(t *testing.T) {
 func TestTimeoutLimitsWholeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newUnopened(t)
-		c.readIndex.followerReads = &readRounds{ctx: t.Context(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
-			started := time.Now()
-			<-time.After(2 * time.Second)
-			return readPoint{term: 1, index: 1, started: started}, nil // never applied here
-		}}
+		c.readIndex.followerReads = &readRounds{
+			ctx:  t.Context(),
+			note: func(int) {},
+			round: func(context.Context) (readPoint, *Error) {
+				started := time.Now()
+				<-time.After(2 * time.Second)
+				return readPoint{term: 1, index: 1, started: started}, nil // never applied here
+			},
+		}
 		began := time.Now()
 		_, _, err := c.Read(t.Context(), ReadOptions{Timeout: 3 * time.Second})
 		if took := time.Since(began); !errors.Is(err, newError(wire.CodeReadTimeout, "")) || took != 3*time.Second {

@@ -17,7 +17,9 @@ import (
 
 // withRounds runs a test on a replica without raft. Each of its rounds takes so long, and gives
 // this index.
-func withRounds(t *testing.T, takes time.Duration, index uint64, test func(t *testing.T, c *Controller, rounds *atomic.Int64)) {
+func withRounds(
+	t *testing.T, takes time.Duration, index uint64, test func(t *testing.T, c *Controller, rounds *atomic.Int64),
+) {
 	synctest.Test(t, func(t *testing.T) {
 		c, rounds := newUnopened(t), new(atomic.Int64)
 		c.life.caughtUp.Store(true)
@@ -37,7 +39,11 @@ func withRounds(t *testing.T, takes time.Duration, index uint64, test func(t *te
 // readBounded returns how long a bounded read has taken.
 func readBounded(c *Controller, bound time.Duration) (time.Duration, error) {
 	began := time.Now()
-	_, _, err := c.Read(context.Background(), ReadOptions{Consistency: wire.Bounded, MaxStale: bound, Timeout: time.Second})
+	_, _, err := c.Read(context.Background(), ReadOptions{
+		Consistency: wire.Bounded,
+		MaxStale:    bound,
+		Timeout:     time.Second,
+	})
 	return time.Since(began), err
 }
 
@@ -46,7 +52,9 @@ func readBounded(c *Controller, bound time.Duration) (time.Duration, error) {
 func TestBoundedReadCountsFromStartOfRound(t *testing.T) {
 	const takes = 200 * time.Millisecond
 	withRounds(t, takes, 0, func(t *testing.T, c *Controller, _ *atomic.Int64) {
-		for _, read := range []struct{ bound, waits time.Duration }{{takes - 1, takes}, {takes - 1, takes}, {takes, 0}} {
+		for _, read := range []struct{ bound, waits time.Duration }{
+			{takes - 1, takes}, {takes - 1, takes}, {takes, 0},
+		} {
 			if took, err := readBounded(c, read.bound); err != nil || took != read.waits {
 				t.Errorf("%+v: %v after %v", read, err, took)
 			}
@@ -70,7 +78,10 @@ func TestRoundCountsOnlyWhenItIsApplied(t *testing.T) {
 // a long time.
 func TestBoundedReadIgnoresTheLeadersClock(t *testing.T) {
 	withRounds(t, time.Millisecond, 2, func(t *testing.T, c *Controller, _ *atomic.Int64) {
-		ahead := store.Entry{Time: WallClock() + uint64(time.Hour.Milliseconds()), Commands: []store.Command{{Kind: store.CommandTick}}}
+		ahead := store.Entry{
+			Time:     WallClock() + uint64(time.Hour.Milliseconds()),
+			Commands: []store.Command{{Kind: store.CommandTick}},
+		}
 		c.fsm.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogCommand, Data: store.AppendEntry(nil, ahead)}})
 		time.Sleep(time.Minute)
 		if _, err := readBounded(c, time.Second); err == nil {
@@ -107,7 +118,10 @@ func TestBoundedReadsDoNotWaitAcrossRegions(t *testing.T) {
 		s.allReady()
 		stop, done := writeBeside(s.nodes[0], 1, 10*time.Millisecond, func(err error) { t.Error(err) })
 		for _, c := range s.nodes[:2] {
-			read := func() error { _, err := readBounded(c, 200*time.Millisecond); return err }
+			read := func() error {
+				_, err := readBounded(c, 200*time.Millisecond)
+				return err
+			}
 			must(t, read())
 			if slowest := slices.Max(latencies(t, read)); slowest > 0 {
 				t.Errorf("a read at %s took %v", c.Node(), slowest)

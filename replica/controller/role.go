@@ -44,7 +44,8 @@ func (ro *role) ledFor() time.Duration {
 }
 
 func (ro *role) isFitToLead(r *raft.Raft) bool {
-	return ro.disk.State() == raftstore.DiskOK && !ro.disk.Slow() && !ro.life.draining.Load() && r.State() != raft.Shutdown
+	return ro.disk.State() == raftstore.DiskOK && !ro.disk.Slow() && !ro.life.draining.Load() &&
+		r.State() != raft.Shutdown
 }
 
 // awaitLeader polls until the given node is the leader, or, if node is "", until there is any
@@ -96,9 +97,11 @@ func (ro *role) proposalError(err error) *Error {
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return &Error{Code: wire.CodeMisdirected, Detail: "leadership is being handed over"}
 	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return newError(wire.CodeOverloaded, "writes arrive faster than the log can store them: slow down and try again")
+		return newError(wire.CodeOverloaded,
+			"writes arrive faster than the log can store them: slow down and try again")
 	default:
-		return newError(wire.CodeUnknownOutcome, "the write may or may not take effect ("+err.Error()+"): read the key, or repeat the write under its Idempotency-Key")
+		return newError(wire.CodeUnknownOutcome, "the write may or may not take effect ("+err.Error()+
+			"): read the key, or repeat the write under its Idempotency-Key")
 	}
 }
 
@@ -107,5 +110,9 @@ func (ro *role) misdirected() *Error {
 	if leader == ro.cfg.Node {
 		leader = ""
 	}
-	return &Error{Code: wire.CodeMisdirected, Detail: "node " + ro.cfg.Node + " does not lead shard " + ro.shardText, Leader: leader}
+	return &Error{
+		Code:   wire.CodeMisdirected,
+		Detail: "node " + ro.cfg.Node + " does not lead shard " + ro.shardText,
+		Leader: leader,
+	}
 }

@@ -55,7 +55,8 @@ type slowLeaderCheck struct {
 	replaced                 atomic.Value // id of the last leader that was refused
 
 	// These belong to run.
-	noReplacementUntil time.Time     // no new leader is replaced before this time; zero once the last change of leader has helped
+	// no new leader is replaced before this time; zero once the last change of leader has helped
+	noReplacementUntil time.Time
 	lastLate           time.Time     // when a leader was last suspected
 	pause              time.Duration // the length of the last pause after the other links were slow, too
 }
@@ -138,7 +139,9 @@ func (s *slowLeaderCheck) run() {
 			term, leader = now, named
 		}
 		if leader == s.cfg.ID {
-			s.noReplacementUntil = time.Time{} // this replica is the new leader, and only its followers can judge whether the change has helped
+			// this replica is the new leader, and only its followers can judge whether the change
+			// has helped
+			s.noReplacementUntil = time.Time{}
 		}
 		if leader == "" || leader == s.cfg.ID || s.refused.is(term) {
 			continue
@@ -149,7 +152,8 @@ func (s *slowLeaderCheck) run() {
 			}
 			continue
 		}
-		if isBack := s.replaced.Load() == leader && s.avoided.has(leader); isBack || time.Now().After(s.noReplacementUntil) {
+		isBack := s.replaced.Load() == leader && s.avoided.has(leader)
+		if isBack || time.Now().After(s.noReplacementUntil) {
 			s.examine(r, leader, term)
 		}
 		s.lastLate = time.Now()
@@ -191,7 +195,8 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 		return
 	}
 	if isAlive { // a completely silent leader may just have restarted, so do not avoid it in future
-		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", kv.NodeOf(leader), "term", term)
+		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one",
+			"leader", kv.NodeOf(leader), "term", term)
 		s.avoided.add(leader)
 		s.noReplacementUntil = time.Now().Add(uselessTimeouts * s.timeout)
 	}

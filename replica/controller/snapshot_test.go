@@ -205,8 +205,10 @@ func TestMemorySetsCacheAndMessageSize(t *testing.T) {
 		bytes, cache uint64
 		entries      int
 	}{{28 << 20, 7 << 20, 7}, {1 << 30, 16 << 20, 64}, {1 << 20, 256 << 10, 4}} {
-		if got := DefaultTuning().WithMemory(c.bytes); got.LogCacheBytes != c.cache || got.MaxAppendEntries != c.entries || got.Validate() != nil {
-			t.Errorf("%d bytes: cache %d, entries %d, %v", c.bytes, got.LogCacheBytes, got.MaxAppendEntries, got.Validate())
+		got := DefaultTuning().WithMemory(c.bytes)
+		if got.LogCacheBytes != c.cache || got.MaxAppendEntries != c.entries || got.Validate() != nil {
+			t.Errorf("%d bytes: cache %d, entries %d, %v",
+				c.bytes, got.LogCacheBytes, got.MaxAppendEntries, got.Validate())
 		}
 	}
 	given := DefaultTuning()

@@ -76,9 +76,21 @@ func (c *Controller) Status() wire.NodeStatus {
 	v := c.View()
 	reasons := c.NotReady()
 	s := wire.NodeStatus{
-		Node: c.cfg.Node, Cluster: c.cfg.Cluster, Shard: c.cfg.Shard, Role: "stopped",
-		AppliedIndex: v.Index(), Epoch: uint64(v.Epoch()), Keys: v.Keys(), Bytes: v.DataBytes(), Quota: c.cfg.MemoryQuota, Digest: v.Digest().String(),
-		Ready: len(reasons) == 0, NotReady: reasons, Disk: c.disk.State().String(), Started: c.started, Members: c.Members(),
+		Node:         c.cfg.Node,
+		Cluster:      c.cfg.Cluster,
+		Shard:        c.cfg.Shard,
+		Role:         "stopped",
+		AppliedIndex: v.Index(),
+		Epoch:        uint64(v.Epoch()),
+		Keys:         v.Keys(),
+		Bytes:        v.DataBytes(),
+		Quota:        c.cfg.MemoryQuota,
+		Digest:       v.Digest().String(),
+		Ready:        len(reasons) == 0,
+		NotReady:     reasons,
+		Disk:         c.disk.State().String(),
+		Started:      c.started,
+		Members:      c.Members(),
 	}
 	s.Operations, s.HandoverSeconds = c.metrics.operations.Load(), time.Duration(c.leadership.handover.Load()).Seconds()
 	s.ReplicaID, s.Configuration = c.cfg.ID, wire.ShardMembers(v.Configuration())

@@ -29,7 +29,8 @@ func TestElapsedTimeIsMeasured(t *testing.T) {
 			}
 			s.stop(0)
 			s.start(0)
-			if e, err := store.DecodeEntry(s.nodes[0].proposer.appendEntry(nil, store.Entry{})); err != nil || e.Stopwatch.Elapsed > uint64(time.Since(began).Milliseconds()) {
+			e, err := store.DecodeEntry(s.nodes[0].proposer.appendEntry(nil, store.Entry{}))
+			if err != nil || e.Stopwatch.Elapsed > uint64(time.Since(began).Milliseconds()) {
 				t.Fatalf("%+v, %v", e, err)
 			}
 		}
@@ -38,7 +39,8 @@ func TestElapsedTimeIsMeasured(t *testing.T) {
 
 func TestMostOfALongOutageDoesNotCount(t *testing.T) {
 	w := stopwatch{lastEntry: time.Now().Add(-time.Hour)}
-	if counted := time.Duration(w.stamp(2).Elapsed) * time.Millisecond; counted < maxInheritedTime || counted > time.Minute {
+	counted := time.Duration(w.stamp(2).Elapsed) * time.Millisecond
+	if counted < maxInheritedTime || counted > time.Minute {
 		t.Errorf("%s of an hour were counted, want %s", counted, maxInheritedTime)
 	}
 }

@@ -18,7 +18,13 @@ import (
 
 // directoryIdentity is the identity that the data directory must have.
 func (cfg *Config) directoryIdentity() raftstore.Identity {
-	id := raftstore.Identity{Cluster: cfg.Cluster, Shard: cfg.Shard, Node: cfg.ID, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction.String()}
+	id := raftstore.Identity{
+		Cluster:      cfg.Cluster,
+		Shard:        cfg.Shard,
+		Node:         cfg.ID,
+		ShardCount:   cfg.ShardCount,
+		SlotFunction: cfg.SlotFunction.String(),
+	}
 	if id.Node == "" {
 		id.Node = cfg.Node
 	}
@@ -40,7 +46,8 @@ func (cfg *Config) directoryIdentity() raftstore.Identity {
 // same. MakeDirectory is for callers that must record that the directory exists before they open
 // the replica.
 func MakeDirectory(cfg Config) error {
-	if err := cfg.validate(); err != nil { // fail now: once the replica is recorded, a failing Open would keep the node from starting
+	// fail now: once the replica is recorded, a failing Open would keep the node from starting
+	if err := cfg.validate(); err != nil {
 		return err
 	}
 	_, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
@@ -53,14 +60,19 @@ func MakeDirectory(cfg Config) error {
 // nothing.
 func Prepare(cfg Config) error {
 	if !raftstore.HasIdentity(cfg.DataDir) { // never recreate the directory, because the replica would forget its votes
-		return fmt.Errorf("data directory %s is gone: put the original back (never an older copy), or %s", cfg.DataDir, raftstore.DamageAdvice)
+		return fmt.Errorf("data directory %s is gone: put the original back (never an older copy), or %s",
+			cfg.DataDir, raftstore.DamageAdvice)
 	}
 	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
 	if err != nil || directory.Identity().Formed {
 		return err
 	}
 	stores, err := raftstore.Open(directory, raftstore.Options{
-		Disk: cfg.Disk, Journal: cfg.Journal, SizeStep: 1, SnapshotRetain: cfg.Tuning.SnapshotRetain, Logger: hclog.NewNullLogger(),
+		Disk:           cfg.Disk,
+		Journal:        cfg.Journal,
+		SizeStep:       1,
+		SnapshotRetain: cfg.Tuning.SnapshotRetain,
+		Logger:         hclog.NewNullLogger(),
 	})
 	if err != nil {
 		return err
@@ -87,8 +99,14 @@ func (c *Controller) openStorage() (err error) {
 	t := &c.cfg.Tuning
 	c.unobserve = c.disk.Observe(c.health.diskFailed)
 	c.stores, err = raftstore.Open(c.dialer.directory, raftstore.Options{
-		Disk: c.disk, Journal: c.cfg.Journal, Closed: c.ctx.Done(), CacheBytes: c.cfg.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
-		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.SplitSnapshot), Logger: raftguard.NewLogger(c.log).Named("storage"),
+		Disk:           c.disk,
+		Journal:        c.cfg.Journal,
+		Closed:         c.ctx.Done(),
+		CacheBytes:     c.cfg.logCacheBytes,
+		SizeStep:       min(t.LogLeastBytes, t.TrailingBytes) / 32,
+		SnapshotRetain: t.SnapshotRetain,
+		First:          firstState(c.cfg.SplitSnapshot),
+		Logger:         raftguard.NewLogger(c.log).Named("storage"),
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
@@ -115,7 +133,8 @@ func (c *Controller) openStorage() (err error) {
 // systems have no permission bits. The files that the node creates itself are private in any case.
 func (c *Controller) makePrivate() {
 	if err := raftstore.MakePrivate(c.cfg.DataDir); err != nil {
-		c.log.Warn("other users may have access to the data directory, and its permissions could not be changed: make this process's user the owner of the directory and of all files in it",
+		c.log.Warn("other users may have access to the data directory, and its permissions could not be changed: "+
+			"make this process's user the owner of the directory and of all files in it",
 			"data", c.cfg.DataDir, "error", err)
 	}
 }
@@ -132,8 +151,10 @@ func firstState(split *store.SplitSnapshot) *raftstore.FirstState {
 	}
 	machine := store.NewFromSplitSnapshot(split) // does not copy the rows
 	return &raftstore.FirstState{
-		Index: machine.View().Index(), Term: machine.View().Term(), Configuration: raft.Configuration{Servers: initialServers(members)},
-		Open: func() (io.ReadCloser, int64, error) { return openView(machine.View()) },
+		Index:         machine.View().Index(),
+		Term:          machine.View().Term(),
+		Configuration: raft.Configuration{Servers: initialServers(members)},
+		Open:          func() (io.ReadCloser, int64, error) { return openView(machine.View()) },
 	}
 }
 
@@ -146,7 +167,8 @@ func openView(view *store.View) (io.ReadCloser, int64, error) {
 		return nil, 0, err
 	}
 	state, writer := io.Pipe()
-	go func() { _ = writer.CloseWithError(view.WriteSnapshot(writer)) }() // the goroutine ends when state is closed, at the latest
+	// the goroutine ends when state is closed, at the latest
+	go func() { _ = writer.CloseWithError(view.WriteSnapshot(writer)) }()
 	return state, int64(size), nil
 }
 

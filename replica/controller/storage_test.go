@@ -25,7 +25,12 @@ import (
 // TestOnlyFirstReplicasHaveKnownDisks: a replica that was made later is on another disk than the
 // one with which its node helped to create the cluster.
 func TestOnlyFirstReplicasHaveKnownDisks(t *testing.T) {
-	cfg := Config{Node: "n1", ID: "n1~2", Disks: map[string]string{"n1": "new", "n2": "lost", "n3": "first"}, Members: []wire.Member{{ID: "n1~2"}, {ID: "n2~7"}, {ID: "n3"}}}
+	cfg := Config{
+		Node:    "n1",
+		ID:      "n1~2",
+		Disks:   map[string]string{"n1": "new", "n2": "lost", "n3": "first"},
+		Members: []wire.Member{{ID: "n1~2"}, {ID: "n2~7"}, {ID: "n3"}},
+	}
 	if id := cfg.directoryIdentity(); id.Disk != "new" || !maps.Equal(id.Peers, map[string]string{"n3": "first"}) {
 		t.Errorf("disk %s, known disks %v", id.Disk, id.Peers)
 	}
@@ -44,7 +49,12 @@ func (s *testShard) directory(i int) *raftstore.Directory {
 func (s *testShard) openStopped(i int) *raftstore.Store {
 	s.t.Helper()
 	cfg := s.config(i)
-	store, err := raftstore.Open(s.directory(i), raftstore.Options{Disk: cfg.Disk, Journal: cfg.Journal, SnapshotRetain: 1, Logger: hclog.NewNullLogger()})
+	store, err := raftstore.Open(s.directory(i), raftstore.Options{
+		Disk:           cfg.Disk,
+		Journal:        cfg.Journal,
+		SnapshotRetain: 1,
+		Logger:         hclog.NewNullLogger(),
+	})
 	must(s.t, err)
 	return store
 }
@@ -190,11 +200,20 @@ func splitSnapshotOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 	m := store.New()
 	m.Configure(1, 1, voters, nil)
 	for i, c := range []store.Command{
-		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}},
+		{
+			Kind: store.CommandInit,
+			Identity: &store.Identity{
+				Cluster:          "test",
+				ShardCount:       1,
+				SlotFunction:     store.LastByte,
+				IdempotencyBytes: 1 << 20,
+			},
+		},
 		put("a", "1"),
 		{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: store.WholeSlots('a'), Epoch: 2}},
 	} {
-		if _, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})); err != nil {
+		_, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}}))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -206,7 +225,11 @@ func splitSnapshotOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
 	part := splitSnapshotOf(t, "n0", "n1~a", "n2~b")
 	s := &testShard{t: t, nodes: make([]*Controller, 3), change: func(i int, cfg *Config) {
-		cfg.Shard, cfg.Node, cfg.ID, cfg.SplitSnapshot, cfg.Disks = 1, kv.NodeOf(part.Members[i]), part.Members[i], part, map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
+		cfg.Shard = 1
+		cfg.Node = kv.NodeOf(part.Members[i])
+		cfg.ID = part.Members[i]
+		cfg.SplitSnapshot = part
+		cfg.Disks = map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
 	}}
 	for i, id := range part.Members {
 		l := s.listen("127.0.0.1:0")

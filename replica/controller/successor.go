@@ -88,7 +88,8 @@ func (s *successors) tellBest(instance *raftguard.Instance, term uint64, isNeede
 	await.Sleep(ctx, min(soon/4, lastEntryTime))
 	to, err := s.best(ctx, term)
 	if !isNeeded() {
-		s.timeoutNowTerm.CompareAndSwap(term, term-1) // allow another attempt in this term, in case a later write is slow
+		// allow another attempt in this term, in case a later write is slow
+		s.timeoutNowTerm.CompareAndSwap(term, term-1)
 		s.log.Info("a log write was slow, but has ended: this node remains the leader", "term", term)
 		return
 	}
@@ -96,10 +97,12 @@ func (s *successors) tellBest(instance *raftguard.Instance, term uint64, isNeede
 		err = instance.SendTimeoutNow(to)
 	}
 	if err != nil {
-		s.log.Warn("this leader's disk is not ok, and no other node could be told to take over: they elect a new leader after --heartbeat-timeout", "term", term, "error", err)
+		s.log.Warn("this leader's disk is not ok, and no other node could be told to take over: "+
+			"they elect a new leader after --heartbeat-timeout", "term", term, "error", err)
 		return
 	}
-	s.log.Info("this leader's disk is not ok: another node was told to take over", "term", term, "to", to, "took", time.Since(start))
+	s.log.Info("this leader's disk is not ok: another node was told to take over",
+		"term", term, "to", to, "took", time.Since(start))
 }
 
 // best asks all other voters for their status, and returns the one with the longest log among those
@@ -116,14 +119,18 @@ func (s *successors) best(ctx context.Context, term uint64) (string, error) {
 	others := s.peers.others()
 	answers := make(chan answer, len(others))
 	for _, p := range others {
-		p.send(controlFrame{kind: controlStatus}, func(reply controlFrame, ok bool) { answers <- answer{p.id, reply, ok} })
+		p.send(controlFrame{kind: controlStatus}, func(reply controlFrame, ok bool) {
+			answers <- answer{p.id, reply, ok}
+		})
 	}
 	best, longest := "", uint64(0) // the replica with the longest log, and its last index
 	for range others {
 		select {
 		case a := <-answers:
 			if a.ok && a.reply.term > term {
-				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is already in a later term of shard %s: look at cluster status", kv.NodeOf(a.id), s.shardText))
+				return "", newError(wire.CodeConflict, fmt.Sprintf(
+					"node %s is already in a later term of shard %s: look at cluster status",
+					kv.NodeOf(a.id), s.shardText))
 			}
 			couldLead := a.ok && a.reply.answer == controlYes && a.reply.term == term
 			if s.avoided.has(a.id) {

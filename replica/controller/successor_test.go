@@ -19,13 +19,18 @@ import (
 func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 	for name, breakDisk := range map[string]func(l *gate){
 		"stalled": func(*gate) {},
-		"failed":  func(l *gate) { l.fail(syscall.EIO); l.release() },
+		"failed": func(l *gate) {
+			l.fail(syscall.EIO)
+			l.release()
+		},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			s := shardWithoutElections(t)
 			s.mustPut("before", "1")
 			s.nodes[1].StartDraining() // unfit
-			eventually(t, "the leader to have led for long enough", func() bool { return s.nodes[0].role.ledFor() > 2*s.nodes[0].cfg.Tuning.DiskStallTimeout })
+			eventually(t, "the leader to have led for long enough", func() bool {
+				return s.nodes[0].role.ledFor() > 2*s.nodes[0].cfg.Tuning.DiskStallTimeout
+			})
 			lost := s.startPending(1, 2)
 			breakDisk(s.logs[0])
 			eventually(t, "the fit node to lead", func() bool { return s.nodes[2].Leading() })
@@ -52,17 +57,23 @@ func TestG7LeaderStaysIfSlowWriteEnds(t *testing.T) {
 		s := shardWithoutElections(t)
 		leader := s.nodes[0]
 		term := leader.raft().CurrentTerm()
-		eventually(t, "the leader to have led for long enough", func() bool { return leader.role.ledFor() > 2*leader.cfg.Tuning.DiskStallTimeout })
+		eventually(t, "the leader to have led for long enough", func() bool {
+			return leader.role.ledFor() > 2*leader.cfg.Tuning.DiskStallTimeout
+		})
 		s.links[0][2].hold(forward) // the leader waits for the answer of this node
 		s.logs[0].hold()
 		slow := leader.Start(put("slow", "1"))
-		eventually(t, "the leader to look for a successor", func() bool { return leader.successors.timeoutNowTerm.Load() == term })
+		eventually(t, "the leader to look for a successor", func() bool {
+			return leader.successors.timeoutNowTerm.Load() == term
+		})
 		s.logs[0].release()
 		if _, err := slow.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		s.links[0][2].release(forward)
-		eventually(t, "the leader to decide", func() bool { return leader.successors.timeoutNowTerm.Load() < term || !leader.Leading() })
+		eventually(t, "the leader to decide", func() bool {
+			return leader.successors.timeoutNowTerm.Load() < term || !leader.Leading()
+		})
 		if !leader.Leading() {
 			t.Fatal("the leader was deposed although its write had ended")
 		}
@@ -81,7 +92,8 @@ func TestG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {
 		term := s.nodes[0].raft().CurrentTerm()
 		for _, to := range []int{0, 2} {
 			id := s.members[to].ID
-			err := s.fakePeer(1).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: s.header(1)}, &raft.TimeoutNowResponse{})
+			err := s.fakePeer(1).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id),
+				&raft.TimeoutNowRequest{RPCHeader: s.header(1)}, &raft.TimeoutNowResponse{})
 			if err == nil || !strings.Contains(err.Error(), "only the leader may tell") {
 				t.Errorf("%s, told by a follower to stand: %v", id, err)
 			}

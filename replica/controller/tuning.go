@@ -47,13 +47,29 @@ type Tuning struct {
 // DefaultTuning returns the defaults of the flags.
 func DefaultTuning() Tuning {
 	return Tuning{
-		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLeaseTimeout: time.Second,
-		CommitTimeout: 100 * time.Millisecond, RPCTimeout: 5 * time.Second,
-		SnapshotInterval: 30 * time.Second, SnapshotThreshold: 8192, SnapshotBytes: 128 << 20, LogLeastBytes: 16 << 20, SnapshotRetain: 2,
-		TrailingLogs: 10240, TrailingBytes: 64 << 20,
-		BatchOperations: 512, BatchBytes: 256 << 10, QueueOperations: 16384, QueueBytes: 64 << 20,
-		ProposalTimeout: 10 * time.Second, ConfirmTimeout: time.Second, WatchHistoryBytes: 8 << 20,
-		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20, JournalBytes: 64 << 20,
+		HeartbeatTimeout:   time.Second,
+		ElectionTimeout:    time.Second,
+		LeaderLeaseTimeout: time.Second,
+		CommitTimeout:      100 * time.Millisecond,
+		RPCTimeout:         5 * time.Second,
+		SnapshotInterval:   30 * time.Second,
+		SnapshotThreshold:  8192,
+		SnapshotBytes:      128 << 20,
+		LogLeastBytes:      16 << 20,
+		SnapshotRetain:     2,
+		TrailingLogs:       10240,
+		TrailingBytes:      64 << 20,
+		BatchOperations:    512,
+		BatchBytes:         256 << 10,
+		QueueOperations:    16384,
+		QueueBytes:         64 << 20,
+		ProposalTimeout:    10 * time.Second,
+		ConfirmTimeout:     time.Second,
+		WatchHistoryBytes:  8 << 20,
+		DiskStallTimeout:   2 * time.Second,
+		DiskProbeInterval:  500 * time.Millisecond,
+		DiskReserveBytes:   4 << 20,
+		JournalBytes:       64 << 20,
 	}
 }
 
@@ -81,11 +97,14 @@ func (t Tuning) Validate() error {
 		}
 	}
 	refuse(t.HeartbeatTimeout < 5*time.Millisecond, "heartbeat-timeout %v is below 5ms", t.HeartbeatTimeout)
-	refuse(t.ElectionTimeout < t.HeartbeatTimeout, "election-timeout %v is below heartbeat-timeout %v", t.ElectionTimeout, t.HeartbeatTimeout)
-	refuse(t.LeaderLeaseTimeout < 5*time.Millisecond || t.LeaderLeaseTimeout > t.HeartbeatTimeout, "leader-lease-timeout %v is not between 5ms and heartbeat-timeout %v", t.LeaderLeaseTimeout, t.HeartbeatTimeout)
+	refuse(t.ElectionTimeout < t.HeartbeatTimeout, "election-timeout %v is below heartbeat-timeout %v",
+		t.ElectionTimeout, t.HeartbeatTimeout)
+	refuse(t.LeaderLeaseTimeout < 5*time.Millisecond || t.LeaderLeaseTimeout > t.HeartbeatTimeout,
+		"leader-lease-timeout %v is not between 5ms and heartbeat-timeout %v", t.LeaderLeaseTimeout, t.HeartbeatTimeout)
 	refuse(t.CommitTimeout < time.Millisecond, "commit-timeout %v is below 1ms", t.CommitTimeout)
 	refuse(t.RPCTimeout <= 0, "rpc-timeout %v is not positive", t.RPCTimeout)
-	refuse(t.MaxAppendEntries < 0 || t.MaxAppendEntries > 1024, "max-append-entries %d is not between 0 and 1024", t.MaxAppendEntries)
+	refuse(t.MaxAppendEntries < 0 ||
+		t.MaxAppendEntries > 1024, "max-append-entries %d is not between 0 and 1024", t.MaxAppendEntries)
 	refuse(t.SnapshotInterval < 5*time.Millisecond, "snapshot-interval %v is below 5ms", t.SnapshotInterval)
 	refuse(t.SnapshotThreshold < 1, "snapshot-threshold is 0")
 	refuse(t.SnapshotBytes < 1<<16, "snapshot-bytes %d is below 65536", t.SnapshotBytes)
@@ -94,7 +113,9 @@ func (t Tuning) Validate() error {
 	refuse(t.BatchOperations < 1 || t.BatchBytes < 1, "batch-operations and batch-bytes must be at least 1")
 	refuse(t.QueueOperations < 1 || t.QueueBytes < 1, "queue-operations and queue-bytes must be at least 1")
 	refuse(t.ProposalTimeout <= 0 || t.ConfirmTimeout <= 0, "proposal-timeout and confirm-timeout must be positive")
-	refuse(t.DiskStallTimeout <= 0 || t.DiskProbeInterval <= 0 || t.DiskReserveBytes < 0, "disk-stall-timeout and disk-probe-interval must be positive, disk-reserve-bytes not negative")
-	refuse(t.JournalBytes < journal.MinBytes || t.JournalBytes > journal.MaxBytes, "journal-bytes %d is not between 64KiB and 4GiB", t.JournalBytes)
+	refuse(t.DiskStallTimeout <= 0 || t.DiskProbeInterval <= 0 || t.DiskReserveBytes < 0,
+		"disk-stall-timeout and disk-probe-interval must be positive, disk-reserve-bytes not negative")
+	refuse(t.JournalBytes < journal.MinBytes ||
+		t.JournalBytes > journal.MaxBytes, "journal-bytes %d is not between 64KiB and 4GiB", t.JournalBytes)
 	return errors.Join(errs...)
 }

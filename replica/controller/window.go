@@ -109,7 +109,9 @@ func (m *windowMeter) measure(peers *controlPeers) {
 	}
 	m.pinged = sent
 	for _, p := range m.beginPings(peers.others()) {
-		p.send(controlFrame{kind: controlStatus}, func(_ controlFrame, ok bool) { m.notePing(p.id, time.Since(sent), ok) })
+		p.send(controlFrame{kind: controlStatus}, func(_ controlFrame, ok bool) {
+			m.notePing(p.id, time.Since(sent), ok)
+		})
 	}
 }
 
@@ -149,7 +151,9 @@ func (m *windowMeter) notePing(id string, took time.Duration, ok bool) {
 
 // updateMajority recomputes the window of the nearest majority. The caller holds mu.
 func (m *windowMeter) updateMajority() {
-	links := slices.DeleteFunc(slices.Collect(maps.Values(m.voters)), func(l *voterLink) bool { return len(l.pings) == 0 })
+	links := slices.DeleteFunc(slices.Collect(maps.Values(m.voters)), func(l *voterLink) bool {
+		return len(l.pings) == 0
+	})
 	slices.SortFunc(links, func(a, b *voterLink) int { return cmp.Compare(slices.Min(a.pings), slices.Min(b.pings)) })
 	w := windowFor(0, 0)
 	if needed := (len(m.voters) + 1) / 2; needed > 0 && needed <= len(links) {

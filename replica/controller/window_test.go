@@ -104,7 +104,8 @@ func TestWindowFollowsTheNearestMajority(t *testing.T) {
 		for range step.pings {
 			m.notePing(step.id, step.took, step.took > 0)
 		}
-		if entries, messages := m.window().entries, m.messagesInFlight(step.id); entries != step.entries || messages != step.messages {
+		entries, messages := m.window().entries, m.messagesInFlight(step.id)
+		if entries != step.entries || messages != step.messages {
 			t.Errorf("%+v: %d entries, %d messages", step, entries, messages)
 		}
 	}

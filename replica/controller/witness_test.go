@@ -68,7 +68,8 @@ func (s *linkedShard) depose(followers, rest []int) {
 		s.cutBoth(i, rest...)
 	}
 	id := s.members[rest[0]].ID
-	must(s.t, s.fakePeer(0).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: s.header(0)}, &raft.TimeoutNowResponse{}))
+	must(s.t, s.fakePeer(0).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id),
+		&raft.TimeoutNowRequest{RPCHeader: s.header(0)}, &raft.TimeoutNowResponse{}))
 	s.mustPutAt(rest[0], "x", "2")
 	if !s.nodes[0].Leading() {
 		s.t.Fatal("n0 knows that it is deposed: nothing to see")
@@ -84,7 +85,10 @@ func TestReadTakesOneRoundTrip(t *testing.T) {
 			s.allReady()
 			stop, done := writeBeside(s.nodes[0], 1, 10*time.Millisecond, func(err error) { t.Error(err) })
 			for role, i := range map[string]int{"leader": 0, "follower": 1, "non-voter": voters} {
-				median := latencies(t, func() error { _, err := s.get(i, "x", wire.Linearizable); return err }).median()
+				median := latencies(t, func() error {
+					_, err := s.get(i, "x", wire.Linearizable)
+					return err
+				}).median()
 				if limit := roundTrip + roundTrip/10; median > limit {
 					t.Errorf("at a %s the median is %v, want at most %v", role, median, limit)
 				}
@@ -150,7 +154,9 @@ func TestMajorityOfFormerVotersReadsNothing(t *testing.T) {
 		s.links[0][1].cut()
 		s.setVotes(true, 3, 4)
 		for _, i := range []int{2, 3, 4} {
-			eventually(t, "the others to know the voters", func() bool { return len(s.nodes[i].View().Configuration().Voters) == 5 })
+			eventually(t, "the others to know the voters", func() bool {
+				return len(s.nodes[i].View().Configuration().Voters) == 5
+			})
 		}
 		s.depose([]int{1}, []int{2, 3, 4})
 		s.links[1][0].heal()

@@ -46,10 +46,11 @@ type Config struct {
 	Dial func(ctx context.Context, id string) (net.Conn, error)
 	// Refuse is called for incoming messages before raft sees them. It returns true if it has
 	// answered the message itself, which then does not reach raft.
-	Refuse          func(raft.RPC) bool
-	RPCTimeout      time.Duration
-	RetryWindow     time.Duration // an election message is retried if it fails within this time
-	MaxMessageBytes int64         // limits incoming messages, except for the content of snapshots, which is streamed to disk
+	Refuse      func(raft.RPC) bool
+	RPCTimeout  time.Duration
+	RetryWindow time.Duration // an election message is retried if it fails within this time
+	// limits incoming messages, except for the content of snapshots, which is streamed to disk
+	MaxMessageBytes int64
 	// MessagesInFlight is how many replication messages to a member may be unanswered now.
 	MessagesInFlight func(id string) int
 

@@ -50,7 +50,9 @@ func (l *earlyLog) run(stop <-chan struct{}) {
 	for {
 		select {
 		case <-l.due:
-			_ = l.sync(allEntries) // after an error, the next caller that needs the entries retries the write and gets the error
+			// after an error, the next caller that needs the entries retries the write and gets the
+			// error
+			_ = l.sync(allEntries)
 		case <-stop:
 			l.close()
 			return

@@ -61,6 +61,9 @@ func TestR6EntriesAfterPendingOnesAreSent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, term, last := newFollower(t)
 		s.withPending(term, last+1)
-		must(t, s.handle.Instance().transport.checkOldEntries(&raft.AppendEntriesRequest{Term: term, PrevLogEntry: last + 1}))
+		must(t, s.handle.Instance().transport.checkOldEntries(&raft.AppendEntriesRequest{
+			Term:         term,
+			PrevLogEntry: last + 1,
+		}))
 	})
 }

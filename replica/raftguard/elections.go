@@ -42,7 +42,9 @@ func (t *transport) openVote(rpc raft.RPC) {
 	ignoreLostLeader(r, rpc.Command)
 	learns := t.learns(r)
 	if learns {
-		t.awaitMainLoop() // raft may just be storing this replica's promotion, followed by entries that it acknowledges as a voter
+		// raft may just be storing this replica's promotion, followed by entries that it
+		// acknowledges as a voter
+		t.awaitMainLoop()
 		learns = t.learns(r)
 	}
 	switch request := rpc.Command.(type) {
@@ -53,7 +55,9 @@ func (t *transport) openVote(rpc raft.RPC) {
 		}
 	case *raft.RequestPreVoteRequest:
 		if known := Voters(r.GetConfiguration().Configuration().Servers); len(known) > 0 {
-			request.ID = []byte(known[0]) // raft always checks the ID of a pre-vote, but uses it for nothing else, so name any known voter
+			// raft always checks the ID of a pre-vote, but uses it for nothing else, so name any
+			// known voter
+			request.ID = []byte(known[0])
 		}
 		if learns {
 			request.LastLogTerm, request.LastLogIndex = max(request.LastLogTerm, request.Term), math.MaxUint64
@@ -63,7 +67,8 @@ func (t *transport) openVote(rpc raft.RPC) {
 
 // learns reports whether this replica is a learner in its own log.
 func (t *transport) learns(r *raft.Raft) bool {
-	return slices.Contains(WithSuffrage(r.GetConfiguration().Configuration().Servers, raft.Nonvoter), string(t.cfg.Raft.LocalID))
+	return slices.Contains(WithSuffrage(r.GetConfiguration().Configuration().Servers, raft.Nonvoter),
+		string(t.cfg.Raft.LocalID))
 }
 
 // ignoreLostLeader modifies a vote or pre-vote request so that this replica, while it is a
@@ -84,14 +89,18 @@ func ignoreLostLeader(r *raft.Raft, command any) {
 }
 
 // RequestVote implements raft.Transport.
-func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *transport) RequestVote(
+	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	err := t.requestVoteWithRetry(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 	resp.Term = limitTerm(resp.Term, args.Term)
 	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *transport) RequestPreVote(
+	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	err := t.requestVoteWithRetry(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 	resp.Term = limitTerm(resp.Term, args.Term)
 	return err
@@ -164,7 +173,8 @@ func (t *transport) rejectTimeoutNow(rpc raft.RPC) bool {
 	if leader == "" || leader == raft.ServerID(request.ID) {
 		return false
 	}
-	t.cfg.Logger.Info("ignored a request to start an election: it is not from the leader", "by", string(request.ID), "leader", string(leader))
+	t.cfg.Logger.Info("ignored a request to start an election: it is not from the leader",
+		"by", string(request.ID), "leader", string(leader))
 	rpc.Respond(nil, errNotLeader)
 	return true
 }

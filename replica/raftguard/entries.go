@@ -101,7 +101,8 @@ func (t *transport) matchBeforeLog(rpc raft.RPC) {
 		return
 	}
 	var entry raft.Log
-	if log := t.cfg.Stores.Log; log.GetLog(before, &entry) == raft.ErrLogNotFound && log.GetLog(before+1, &entry) == nil {
+	log := t.cfg.Stores.Log
+	if log.GetLog(before, &entry) == raft.ErrLogNotFound && log.GetLog(before+1, &entry) == nil {
 		request.PrevLogEntry, request.PrevLogTerm = 0, 0
 	}
 }

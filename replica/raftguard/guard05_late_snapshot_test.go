@@ -13,7 +13,10 @@ import (
 func TestG5SnapshotKeepsLaterMembers(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, term, last := newFollower(t)
-		entries := []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogNoop}, membersEntry(term, last+2, raft.Nonvoter)}
+		entries := []*raft.Log{
+			{Index: last + 1, Term: term, Type: raft.LogNoop},
+			membersEntry(term, last+2, raft.Nonvoter),
+		}
 		s.whileStoring(term, last, entries, func() { s.mustInstall(term, last+1) })
 		if known := s.handle.Raft().GetConfiguration().Configuration().Servers; known[2].Suffrage != raft.Nonvoter {
 			t.Errorf("the last change of members is forgotten: %v", known)

@@ -19,10 +19,12 @@ func TestG9UnknownCandidateGetsVote(t *testing.T) {
 			s, _, _ := newFollower(t)
 			time.Sleep(3 * time.Minute) // virtual time, in which it forgets its leader
 			header := Header("new")
-			if !s.vote(t, c.guarded, &raft.RequestPreVoteRequest{RPCHeader: header, Term: 9, LastLogTerm: 9, LastLogIndex: 9}) == c.granted {
+			if !s.vote(t, c.guarded,
+				&raft.RequestPreVoteRequest{RPCHeader: header, Term: 9, LastLogTerm: 9, LastLogIndex: 9}) == c.granted {
 				t.Errorf("pre-vote: want granted %t", c.granted)
 			}
-			if !s.vote(t, c.guarded, &raft.RequestVoteRequest{RPCHeader: header, Term: 9, LastLogTerm: 9, LastLogIndex: 9}) == c.granted {
+			if !s.vote(t, c.guarded,
+				&raft.RequestVoteRequest{RPCHeader: header, Term: 9, LastLogTerm: 9, LastLogIndex: 9}) == c.granted {
 				t.Errorf("vote: want granted %t", c.granted)
 			}
 		})
@@ -37,7 +39,13 @@ func TestG9PromotedLearnerComparesLogs(t *testing.T) {
 		s.mustAppend(term, last, membersEntry(term, last+1, raft.Nonvoter))
 		var granted bool
 		s.whileStoring(term, last+1, []*raft.Log{membersEntry(term, last+2, raft.Voter)}, func() {
-			request := &raft.RequestVoteRequest{RPCHeader: Header("n1"), Term: term + 1, LastLogTerm: term, LastLogIndex: last + 1, LeadershipTransfer: true}
+			request := &raft.RequestVoteRequest{
+				RPCHeader:          Header("n1"),
+				Term:               term + 1,
+				LastLogTerm:        term,
+				LastLogIndex:       last + 1,
+				LeadershipTransfer: true,
+			}
 			var response raft.RequestVoteResponse
 			err := s.peer.RequestVote("n2", "n2", request, &response)
 			granted = err != nil || response.Granted

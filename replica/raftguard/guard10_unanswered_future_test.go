@@ -14,7 +14,10 @@ import (
 // buffers.
 type silentFuture struct{ never <-chan struct{} }
 
-func (f silentFuture) Error() error { <-f.never; return nil }
+func (f silentFuture) Error() error {
+	<-f.never
+	return nil
+}
 
 // TestG10SilentFutureHasADeadline: waiting for a future ends, whatever raft does.
 func TestG10SilentFutureHasADeadline(t *testing.T) {

@@ -35,9 +35,18 @@ func TestG12RefusedAppendEndsThePipeline(t *testing.T) {
 	}()
 	inner, err := leader.AppendEntriesPipeline("n1", follower.LocalAddr())
 	must(t, err)
-	cfg := &Config{Disk: raftstore.NewDisk(memdir.New(t), 0, time.Hour), Stores: &raftstore.Store{Log: &raftstore.Log{}}}
+	cfg := &Config{
+		Disk:   raftstore.NewDisk(memdir.New(t), 0, time.Hour),
+		Stores: &raftstore.Store{Log: &raftstore.Log{}},
+	}
 	cfg.MessagesInFlight = func(string) int { return maxMessagesInFlight }
-	p := newPipeline(&transport{cfg: cfg, early: new(earlyLog), traffic: new(Traffic), raft: new(lateRaft), contacts: newContacts(time.Second)}, "n1", inner)
+	p := newPipeline(&transport{
+		cfg:      cfg,
+		early:    new(earlyLog),
+		traffic:  new(Traffic),
+		raft:     new(lateRaft),
+		contacts: newContacts(time.Second),
+	}, "n1", inner)
 	defer p.Close()
 
 	stopped := make(chan error, 1)

@@ -20,11 +20,21 @@ func TestG16CandidateVotesAfterASnapshot(t *testing.T) {
 			t.Fatalf("the snapshot was answered with %+v, %v", response, err)
 		}
 		for _, guarded := range []bool{false, true} {
-			preVote := &raft.RequestPreVoteRequest{RPCHeader: Header("n1"), Term: term + 1, LastLogTerm: term, LastLogIndex: last}
+			preVote := &raft.RequestPreVoteRequest{
+				RPCHeader:    Header("n1"),
+				Term:         term + 1,
+				LastLogTerm:  term,
+				LastLogIndex: last,
+			}
 			if granted := s.vote(t, guarded, preVote); granted != guarded {
 				t.Errorf("with the guard %t: pre-vote granted %t", guarded, granted)
 			}
-			vote := &raft.RequestVoteRequest{RPCHeader: Header("n1"), Term: term + 1, LastLogTerm: term, LastLogIndex: last}
+			vote := &raft.RequestVoteRequest{
+				RPCHeader:    Header("n1"),
+				Term:         term + 1,
+				LastLogTerm:  term,
+				LastLogIndex: last,
+			}
 			if granted := s.vote(t, guarded, vote); granted != guarded {
 				t.Errorf("with the guard %t: vote granted %t", guarded, granted)
 			}

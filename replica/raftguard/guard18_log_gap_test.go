@@ -15,7 +15,8 @@ import (
 func TestG18DeposedLeaderSendsNothing(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, term, last := newFollower(t)
-		must(t, s.peer.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{RPCHeader: Header("n1"), Term: term + 1}, new(raft.AppendEntriesResponse)))
+		must(t, s.peer.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{RPCHeader: Header("n1"), Term: term + 1},
+			new(raft.AppendEntriesResponse)))
 
 		request := &raft.AppendEntriesRequest{RPCHeader: Header("n2"), Term: term}
 		request.PrevLogEntry, request.PrevLogTerm, request.LeaderCommitIndex = last, term, last+1
@@ -24,8 +25,14 @@ func TestG18DeposedLeaderSendsNothing(t *testing.T) {
 		if err := transport.AppendEntries("n2", "n2", request, new(raft.AppendEntriesResponse)); err != errTermOver {
 			t.Errorf("a single message: %v", err)
 		}
-		snapshot := &raft.InstallSnapshotRequest{RPCHeader: Header("n2"), Term: term, LastLogIndex: last + 1, LastLogTerm: term + 1}
-		if err := transport.InstallSnapshot("n2", "n2", snapshot, new(raft.InstallSnapshotResponse), strings.NewReader("")); err != errTermOver {
+		snapshot := &raft.InstallSnapshotRequest{
+			RPCHeader:    Header("n2"),
+			Term:         term,
+			LastLogIndex: last + 1,
+			LastLogTerm:  term + 1,
+		}
+		if err := transport.InstallSnapshot("n2", "n2", snapshot, new(raft.InstallSnapshotResponse),
+			strings.NewReader("")); err != errTermOver {
 			t.Errorf("a snapshot, as in seed 24668: %v", err)
 		}
 		inner, err := s.peer.AppendEntriesPipeline("n2", "n2")

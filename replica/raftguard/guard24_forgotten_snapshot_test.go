@@ -17,7 +17,10 @@ func TestG24RestoreWaitsUntilOwnSnapshotIsRecorded(t *testing.T) {
 		order, restored := NewSnapshotOrder(), make(chan bool, 1)
 		own := order.Guard(emptySnapshot{})
 		must(t, own.Persist(nil))
-		go func() { order.Restored(); restored <- true }()
+		go func() {
+			order.Restored()
+			restored <- true
+		}()
 		synctest.Wait()
 		if len(restored) > 0 {
 			t.Error("the restore has ended before raft has recorded the older snapshot")

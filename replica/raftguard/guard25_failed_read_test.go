@@ -66,8 +66,20 @@ func (s *follower) damageSnapshot(pattern string) {
 // makeOnlyVoter commits an entry after last with which n2 can lead alone, and n0 is a learner.
 func (s *follower) makeOnlyVoter(term, last uint64) {
 	servers := []raft.Server{{ID: "n0", Address: "n0", Suffrage: raft.Nonvoter}, {ID: "n2", Address: "n2"}}
-	entry := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{Servers: servers})}
-	request := &raft.AppendEntriesRequest{RPCHeader: Header("n0"), Term: term, PrevLogEntry: last, PrevLogTerm: term, Entries: []*raft.Log{entry}, LeaderCommitIndex: last + 1}
+	entry := &raft.Log{
+		Index: last + 1,
+		Term:  term,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(raft.Configuration{Servers: servers}),
+	}
+	request := &raft.AppendEntriesRequest{
+		RPCHeader:         Header("n0"),
+		Term:              term,
+		PrevLogEntry:      last,
+		PrevLogTerm:       term,
+		Entries:           []*raft.Log{entry},
+		LeaderCommitIndex: last + 1,
+	}
 	must(s.t, s.peer.AppendEntries("n2", "n2", request, new(raft.AppendEntriesResponse)))
 	synctest.Wait()
 }

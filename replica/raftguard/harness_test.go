@@ -38,18 +38,36 @@ func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	must(t, err)
 	disk := raftstore.NewDisk(path, 0, time.Minute)
 	journal := raftstore.NewJournal(path, 1<<20, disk, func() []string { return []string{path} })
-	stores, err := raftstore.Open(directory, raftstore.Options{Disk: disk, Journal: journal, SizeStep: 1, SnapshotRetain: 2, Logger: NewLogger(logger)})
+	stores, err := raftstore.Open(directory, raftstore.Options{
+		Disk:           disk,
+		Journal:        journal,
+		SizeStep:       1,
+		SnapshotRetain: 2,
+		Logger:         NewLogger(logger),
+	})
 	must(t, err)
 	s = &follower{t: t, stores: stores, log: &slowLog{LogStore: stores.Log}}
 	config, counter := raft.DefaultConfig(), prometheus.NewCounter(prometheus.CounterOpts{Name: "unused"})
 	config.LocalID, config.HeartbeatTimeout, config.ElectionTimeout = "n2", time.Minute, time.Minute
 	s.Supervisor, err = Start(NewHandle(t.Context(), logger), Config{
-		Raft: *config, FSM: new(indexFSM), Members: members(raft.Voter).Servers, DataDir: path, Stores: stores, Log: s.log, Disk: disk,
+		Raft:             *config,
+		FSM:              new(indexFSM),
+		Members:          members(raft.Voter).Servers,
+		DataDir:          path,
+		Stores:           stores,
+		Log:              s.log,
+		Disk:             disk,
 		Dial:             func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
 		MessagesInFlight: func(string) int { return 2 },
 		Refuse:           func(raft.RPC) bool { return false },
-		DiskStallTimeout: time.Second, RPCTimeout: 5 * time.Second, RetryWindow: time.Second, MaxMessageBytes: testMessageBytes,
-		Fail: func(err error) { t.Error(err) }, Logger: logger, LateSnapshots: counter, Repairs: counter,
+		DiskStallTimeout: time.Second,
+		RPCTimeout:       5 * time.Second,
+		RetryWindow:      time.Second,
+		MaxMessageBytes:  testMessageBytes,
+		Fail:             func(err error) { t.Error(err) },
+		Logger:           logger,
+		LateSnapshots:    counter,
+		Repairs:          counter,
 	})
 	must(t, err)
 	layer := newTestLayer()
@@ -60,9 +78,16 @@ func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	}
 	s.peer = raft.NewNetworkTransport(layer, 0, 10*time.Second, io.Discard)
 	t.Cleanup(func() {
-		must(t, errors.Join(s.peer.Close(), s.handle.Instance().Close(context.Background()), stores.Close(context.Background())))
+		must(t, errors.Join(s.peer.Close(), s.handle.Instance().Close(context.Background()),
+			stores.Close(context.Background())))
 	})
-	first := &raft.AppendEntriesRequest{RPCHeader: Header("n0"), Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 3}
+	first := &raft.AppendEntriesRequest{
+		RPCHeader:         Header("n0"),
+		Term:              2,
+		PrevLogEntry:      1,
+		PrevLogTerm:       1,
+		LeaderCommitIndex: 3,
+	}
 	first.Entries = []*raft.Log{noop(2, 2), membersEntry(2, 3, raft.Voter)}
 	must(t, s.peer.AppendEntries("n2", "n2", first, new(raft.AppendEntriesResponse)))
 	synctest.Wait()
@@ -129,11 +154,22 @@ func (l *slowLog) StoreLogs(entries []*raft.Log) error {
 
 // members has the voters n0 and n1, and n2 with the given suffrage.
 func members(suffrage raft.ServerSuffrage) raft.Configuration {
-	return raft.Configuration{Servers: []raft.Server{{ID: "n0", Address: "n0"}, {ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2", Suffrage: suffrage}}}
+	return raft.Configuration{
+		Servers: []raft.Server{
+			{ID: "n0", Address: "n0"},
+			{ID: "n1", Address: "n1"},
+			{ID: "n2", Address: "n2", Suffrage: suffrage},
+		},
+	}
 }
 
 func membersEntry(term, index uint64, suffrage raft.ServerSuffrage) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members(suffrage))}
+	return &raft.Log{
+		Index: index,
+		Term:  term,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(members(suffrage)),
+	}
 }
 
 func noop(term, index uint64) *raft.Log {
@@ -144,8 +180,14 @@ func noop(term, index uint64) *raft.Log {
 func (s *follower) install(term, index uint64) (response raft.InstallSnapshotResponse, err error) {
 	content := strings.NewReader(fmt.Sprint(index))
 	err = s.peer.InstallSnapshot("n2", "n2", &raft.InstallSnapshotRequest{
-		RPCHeader: Header("n0"), SnapshotVersion: raft.SnapshotVersionMax, Term: term, LastLogIndex: index, LastLogTerm: term,
-		Configuration: raft.EncodeConfiguration(members(raft.Voter)), ConfigurationIndex: 1, Size: content.Size(),
+		RPCHeader:          Header("n0"),
+		SnapshotVersion:    raft.SnapshotVersionMax,
+		Term:               term,
+		LastLogIndex:       index,
+		LastLogTerm:        term,
+		Configuration:      raft.EncodeConfiguration(members(raft.Voter)),
+		ConfigurationIndex: 1,
+		Size:               content.Size(),
 	}, &response, content)
 	return response, err
 }

@@ -55,7 +55,8 @@ func (t *Traffic) StayAwake() (end func()) {
 
 // isIdle reports whether the follower was sent all entries, and knows that all are committed.
 func (p *pipeline) isIdle(args *raft.AppendEntriesRequest) bool {
-	return args.LeaderCommitIndex == args.PrevLogEntry && p.t.traffic.transfers.Load() == 0 && p.t.contacts.repeats(p.to, args)
+	return args.LeaderCommitIndex == args.PrevLogEntry && p.t.traffic.transfers.Load() == 0 &&
+		p.t.contacts.repeats(p.to, args)
 }
 
 // repeatWhileIdle resends an empty message once per idle period. It returns when raft has something

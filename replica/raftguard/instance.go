@@ -40,7 +40,8 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	config.ShutdownOnRemove = false
 	config.Logger = NewLogger(cfg.Logger)
 	if !s.Snapshots.OnDisk() && cfg.HasFirstState {
-		config.NoSnapshotRestoreOnStart = true // the state machine already holds the initial state from the split, or a later state
+		// the state machine already holds the initial state from the split, or a later state
+		config.NoSnapshotRestoreOnStart = true
 	}
 	early := newEarlyLog(cfg.Log, started, &h.Traffic.idleEnded)
 	checked := &memberCheckedLog{LogStore: early, raft: started}
@@ -67,14 +68,23 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 // the newest snapshot, it falls back to an older one, finds that the log entries after that
 // snapshot are missing, and panics. Recovering is safe because raft has not started any goroutine
 // at that point.
-func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, votes raft.StableStore, snapshots raft.SnapshotStore, transport raft.Transport) (r *raft.Raft, err error) {
+func newRaft(
+	config *raft.Config,
+	fsm raft.FSM,
+	log raft.LogStore,
+	votes raft.StableStore,
+	snapshots raft.SnapshotStore,
+	transport raft.Transport,
+) (r *raft.Raft, err error) {
 	defer func() {
 		p := recover()
 		if _, ours := p.(runtime.Error); ours {
 			panic(p)
 		}
 		if p != nil {
-			r, err = nil, fmt.Errorf("log and snapshots do not fit together (%v): the disk returned different data than during the startup check; start the node again, and if this error recurs, %s", p, raftstore.DamageAdvice)
+			r, err = nil, fmt.Errorf("log and snapshots do not fit together (%v): the disk returned different data "+
+				"than during the startup check; start the node again, and if this error recurs, %s",
+				p, raftstore.DamageAdvice)
 		}
 	}()
 	return raft.NewRaft(config, fsm, log, votes, snapshots, transport)
@@ -110,7 +120,8 @@ func bootstrap(cfg *Config, config *raft.Config, transport raft.Transport) error
 	if has {
 		return nil
 	}
-	return raft.BootstrapCluster(config, s.Log, s.Votes, s.Snapshots, transport, raft.Configuration{Servers: cfg.Members})
+	return raft.BootstrapCluster(config, s.Log, s.Votes, s.Snapshots, transport,
+		raft.Configuration{Servers: cfg.Members})
 }
 
 // StartBehindFirstState sets the stored term to 1, the term of the initial state from a split,

@@ -39,7 +39,9 @@ func TestRaftGetsNoErrorFromUnmappedLog(t *testing.T) {
 		{raft.ErrLogNotFound, false, false},
 	} {
 		endsNode, returns, done := false, false, make(chan struct{})
-		log := guardedLog{unreadableLog{err: c.err}, func(uint64) bool { return c.isDue }, func(uint64, error) { endsNode = true }}
+		log := guardedLog{
+			unreadableLog{err: c.err}, func(uint64) bool { return c.isDue }, func(uint64, error) { endsNode = true },
+		}
 		go func() {
 			defer close(done)
 			returns = log.GetLog(1, new(raft.Log)) == c.err
@@ -64,7 +66,8 @@ func TestMissingEntriesBehindSnapshotAreAnError(t *testing.T) {
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = raft.ServerID(address), hclog.NewNullLogger()
 		r, err := newRaft(config, new(indexFSM), stores, stores, raft.NewInmemSnapshotStore(), transport)
-		if r != nil || err == nil || !strings.Contains(err.Error(), "log not found") || !strings.Contains(err.Error(), raftstore.DamageAdvice) {
+		if r != nil || err == nil || !strings.Contains(err.Error(), "log not found") ||
+			!strings.Contains(err.Error(), raftstore.DamageAdvice) {
 			t.Fatalf("%v, %v", r, err)
 		}
 	})
@@ -91,7 +94,8 @@ func TestOnlyStartingRaftOpensDamagedSnapshot(t *testing.T) {
 		list, err := s.stores.Snapshots.List()
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(s.cfg.DataDir, "snapshots", list[0].ID, "state.bin"), []byte("9"), 0o600))
-		if _, _, err := (guardedSnapshots{s.stores.Snapshots, s.handle.Instance().transport.raft}).Open(list[0].ID); err == nil {
+		if _, _, err := (guardedSnapshots{s.stores.Snapshots, s.handle.Instance().transport.raft}).Open(
+			list[0].ID); err == nil {
 			t.Error("a running raft can open it")
 		}
 		_, state, err := guardedSnapshots{s.stores.Snapshots, new(lateRaft)}.Open(list[0].ID)

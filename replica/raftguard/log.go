@@ -67,13 +67,15 @@ func newGuardedLog(ctx context.Context, cfg *Config, log raft.LogStore, started 
 		if ctx.Err() != nil {
 			return // the log may be closed already
 		}
-		unreadable := fmt.Errorf("data directory %s: log entry %d cannot be read (%w): %s", cfg.DataDir, index, cause, raftstore.RestartAdvice)
+		unreadable := fmt.Errorf("data directory %s: log entry %d cannot be read (%w): %s",
+			cfg.DataDir, index, cause, raftstore.RestartAdvice)
 		cfg.Fail(cmp.Or(cfg.Stores.CheckMapping(), cfg.Stores.Damage(), unreadable))
 	}
 	return guardedLog{log, isDue, fail}
 }
 
-var errUnstoredMembers = errors.New("a change of members could not be stored: the log takes no entries until raft is replaced")
+var errUnstoredMembers = errors.New(
+	"a change of members could not be stored: the log takes no entries until raft is replaced")
 
 // memberCheckedLog detects that a leader failed to store a membership change (guard G20, unstored
 // members). Raft then steps down, but keeps using the new members although they are in no log. It

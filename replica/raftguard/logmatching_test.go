@@ -32,12 +32,16 @@ func TestEntriesAfterAnotherTermAreRefused(t *testing.T) {
 // divergedPeers vote for anyone, and refuse all entries. Their logs are as long as the leader's.
 type divergedPeers struct{ raft.Transport }
 
-func (divergedPeers) RequestVote(_ raft.ServerID, _ raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+func (divergedPeers) RequestVote(
+	_ raft.ServerID, _ raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse,
+) error {
 	*response = raft.RequestVoteResponse{Term: request.Term, Granted: true}
 	return nil
 }
 
-func (divergedPeers) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+func (divergedPeers) AppendEntries(
+	_ raft.ServerID, _ raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
+) error {
 	*response = raft.AppendEntriesResponse{Term: request.Term, LastLog: 2, Success: len(request.Entries) == 0}
 	return nil
 }
@@ -47,7 +51,8 @@ func TestRefusedEntriesAreNotCommitted(t *testing.T) {
 		config, log := raft.DefaultConfig(), raft.NewInmemStore()
 		config.LocalID, config.LogOutput = "n0", io.Discard
 		_, transport := raft.NewInmemTransport("n0")
-		leader, err := raft.NewRaft(config, new(indexFSM), log, log, raft.NewInmemSnapshotStore(), divergedPeers{transport})
+		leader, err := raft.NewRaft(config, new(indexFSM), log, log, raft.NewInmemSnapshotStore(),
+			divergedPeers{transport})
 		must(t, err)
 		defer func() { must(t, leader.Shutdown().Error()) }()
 		must(t, leader.BootstrapCluster(members(raft.Voter)).Error())

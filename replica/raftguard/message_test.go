@@ -18,8 +18,13 @@ import (
 )
 
 func TestMessagesThatMakeNoSenseAreRefused(t *testing.T) {
-	good := store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{{Kind: store.CommandPut, Key: []byte("k"), Value: []byte("v")}}})
-	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2", Suffrage: raft.Nonvoter}}})
+	good := store.AppendEntry(nil, store.Entry{
+		Time:     1,
+		Commands: []store.Command{{Kind: store.CommandPut, Key: []byte("k"), Value: []byte("v")}},
+	})
+	members := raft.EncodeConfiguration(raft.Configuration{
+		Servers: []raft.Server{{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2", Suffrage: raft.Nonvoter}},
+	})
 	append1 := func(entries ...*raft.Log) *raft.AppendEntriesRequest {
 		return &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, PrevLogTerm: 4, Entries: entries}
 	}
@@ -27,26 +32,51 @@ func TestMessagesThatMakeNoSenseAreRefused(t *testing.T) {
 		command any
 		refused bool
 	}{
-		"heartbeat":               {&raft.AppendEntriesRequest{Term: 5}, false},
-		"entries":                 {append1(&raft.Log{Index: 10, Term: 4, Data: good}, &raft.Log{Index: 11, Term: 5, Type: raft.LogNoop}, &raft.Log{Index: 12, Term: 5, Type: raft.LogBarrier}), false},
-		"configuration":           {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogConfiguration, Data: members}), false},
-		"no entry":                {append1(nil), true},
-		"gap":                     {append1(&raft.Log{Index: 11, Term: 5, Type: raft.LogNoop}), true},
-		"twice":                   {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogNoop}, &raft.Log{Index: 10, Term: 5, Type: raft.LogNoop}), true},
-		"lower term":              {append1(&raft.Log{Index: 10, Term: 3, Type: raft.LogNoop}), true},
-		"damaged entry":           {append1(&raft.Log{Index: 10, Term: 5, Data: good[1:]}), true},
-		"unknown type":            {append1(&raft.Log{Index: 10, Term: 5, Type: 77, Data: good}), true},
-		"deprecated type":         {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogAddPeerDeprecated, Data: good}), true},
-		"no configuration":        {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogConfiguration, Data: []byte{0xff}}), true},
-		"empty configuration":     {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{})}), true},
+		"heartbeat": {&raft.AppendEntriesRequest{Term: 5}, false},
+		"entries": {
+			append1(&raft.Log{Index: 10, Term: 4, Data: good}, &raft.Log{Index: 11, Term: 5, Type: raft.LogNoop},
+				&raft.Log{Index: 12, Term: 5, Type: raft.LogBarrier}),
+			false,
+		},
+		"configuration": {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogConfiguration, Data: members}), false},
+		"no entry":      {append1(nil), true},
+		"gap":           {append1(&raft.Log{Index: 11, Term: 5, Type: raft.LogNoop}), true},
+		"twice": {
+			append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogNoop}, &raft.Log{
+				Index: 10,
+				Term:  5,
+				Type:  raft.LogNoop,
+			}),
+			true,
+		},
+		"lower term":      {append1(&raft.Log{Index: 10, Term: 3, Type: raft.LogNoop}), true},
+		"damaged entry":   {append1(&raft.Log{Index: 10, Term: 5, Data: good[1:]}), true},
+		"unknown type":    {append1(&raft.Log{Index: 10, Term: 5, Type: 77, Data: good}), true},
+		"deprecated type": {append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogAddPeerDeprecated, Data: good}), true},
+		"no configuration": {
+			append1(&raft.Log{Index: 10, Term: 5, Type: raft.LogConfiguration, Data: []byte{0xff}}), true,
+		},
+		"empty configuration": {
+			append1(&raft.Log{
+				Index: 10,
+				Term:  5,
+				Type:  raft.LogConfiguration,
+				Data:  raft.EncodeConfiguration(raft.Configuration{}),
+			}),
+			true,
+		},
 		"highest term":            {&raft.RequestVoteRequest{Term: 1<<64 - 1}, true},
 		"highest term, pre-vote":  {&raft.RequestPreVoteRequest{Term: 1<<64 - 1}, true},
 		"highest term, heartbeat": {&raft.AppendEntriesRequest{Term: 1<<64 - 1}, true},
 		"after many elections":    {&raft.RequestVoteRequest{Term: 1e6}, false},
 		"earlier term":            {&raft.RequestVoteRequest{Term: 1}, false},
-		"snapshot":                {&raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: members}, false},
-		"snapshot of nobody":      {&raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: []byte{1}}, true},
-		"word of a handing":       {&raft.TimeoutNowRequest{}, false},
+		"snapshot": {
+			&raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: members}, false,
+		},
+		"snapshot of nobody": {
+			&raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: []byte{1}}, true,
+		},
+		"word of a handing": {&raft.TimeoutNowRequest{}, false},
 	} {
 		var m messageCheck
 		if err := m.check(test.command, 5); (err != nil) != test.refused {
@@ -64,10 +94,23 @@ func allocatedBytes() uint64 {
 // FuzzRaftMessage decodes bytes as raft's messages, as they come from another node. Raft must not
 // panic at what the checks let pass, and must not take much memory.
 func FuzzRaftMessage(f *testing.F) {
-	good := store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{{Kind: store.CommandPut, Key: []byte("k"), Value: []byte("v")}}})
+	good := store.AppendEntry(nil, store.Entry{
+		Time:     1,
+		Commands: []store.Command{{Kind: store.CommandPut, Key: []byte("k"), Value: []byte("v")}},
+	})
 	for kind, request := range []any{
-		&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, PrevLogTerm: 4, Entries: []*raft.Log{{Index: 10, Term: 5, Data: good}, nil}},
-		&raft.RequestVoteRequest{Term: 6, LastLogIndex: 7}, &raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: raft.EncodeConfiguration(raft.Configuration{})},
+		&raft.AppendEntriesRequest{
+			Term:         5,
+			PrevLogEntry: 9,
+			PrevLogTerm:  4,
+			Entries:      []*raft.Log{{Index: 10, Term: 5, Data: good}, nil},
+		},
+		&raft.RequestVoteRequest{Term: 6, LastLogIndex: 7},
+		&raft.InstallSnapshotRequest{
+			SnapshotVersion: 1,
+			Term:            5,
+			Configuration:   raft.EncodeConfiguration(raft.Configuration{}),
+		},
 	} {
 		var encoded bytes.Buffer
 		if err := codec.NewEncoder(&encoded, &codec.MsgpackHandle{}).Encode(request); err != nil {
@@ -89,7 +132,9 @@ func FuzzRaftMessage(f *testing.F) {
 		if shape.check(append([]byte{kind % 3}, b...)) != nil {
 			return
 		}
-		request := []any{new(raft.AppendEntriesRequest), new(raft.RequestVoteRequest), new(raft.InstallSnapshotRequest)}[kind%3]
+		request := []any{
+			new(raft.AppendEntriesRequest), new(raft.RequestVoteRequest), new(raft.InstallSnapshotRequest),
+		}[kind%3]
 		if codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(request) != nil {
 			return
 		}
@@ -129,10 +174,13 @@ func TestShapeOfCorrectMessages(t *testing.T) {
 		for range 3 {
 			data := slices.Repeat([]byte{0xc9}, rapid.SampledFrom([]int{0, 31, 32, 255, 256, 1 << 16}).Draw(t, "bytes"))
 			entry := &raft.Log{Index: rapid.Uint64().Draw(t, "index"), Term: math.MaxUint64, AppendedAt: time.Now()}
-			entries := append(slices.Repeat([]*raft.Log{entry}, rapid.SampledFrom([]int{0, 15, 1023}).Draw(t, "entries")), &raft.Log{Data: data})
+			entries := append(slices.Repeat([]*raft.Log{entry},
+				rapid.SampledFrom([]int{0, 15, 1023}).Draw(t, "entries")), &raft.Log{Data: data})
 			message := requestBytes(0, raft.AppendEntriesRequest{Entries: entries})
 			if rapid.Bool().Draw(t, "snapshot") {
-				message = append(requestBytes(installSnapshotType, raft.InstallSnapshotRequest{Size: int64(len(data))}), data...)
+				message = append(requestBytes(installSnapshotType, raft.InstallSnapshotRequest{
+					Size: int64(len(data)),
+				}), data...)
 			}
 			for piece := range slices.Chunk(message, rapid.IntRange(1, 5000).Draw(t, "piece")) {
 				if err := shape.check(piece); err != nil {
@@ -149,7 +197,12 @@ func TestShapeOfCorrectMessages(t *testing.T) {
 func TestLengthsAreCheckedBeforeRaftDecodes(t *testing.T) {
 	afterSnapshot := string(requestBytes(installSnapshotType, raft.InstallSnapshotRequest{Size: 1})) + "s"
 	for _, accepted := range []bool{true, false} {
-		for _, message := range []string{"\x00\xc9", "\x00\x91\xdb\xf0\x00\x00\x00", "\x00\x81\x00\xdd\x00\x10\x00\x00", afterSnapshot + "\x00\xc6\x7f\x00\x00\x00"} {
+		for _, message := range []string{
+			"\x00\xc9",
+			"\x00\x91\xdb\xf0\x00\x00\x00",
+			"\x00\x81\x00\xdd\x00\x10\x00\x00",
+			afterSnapshot + "\x00\xc6\x7f\x00\x00\x00",
+		} {
 			layer := newTestLayer()
 			far, near := net.Pipe()
 			conn, err := layer.keep(near, accepted)

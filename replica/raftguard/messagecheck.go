@@ -62,7 +62,8 @@ func checkSnapshotRequest(request *raft.InstallSnapshotRequest) error {
 	case request.SnapshotVersion != raft.SnapshotVersionMax: // older versions keep the members in another field
 		return fmt.Errorf("the snapshot has the unsupported version %d", request.SnapshotVersion)
 	case request.LastLogIndex > maxIndex || request.ConfigurationIndex > request.LastLogIndex:
-		return fmt.Errorf("the snapshot has impossible indexes: last entry %d, configuration entry %d", request.LastLogIndex, request.ConfigurationIndex)
+		return fmt.Errorf("the snapshot has impossible indexes: last entry %d, configuration entry %d",
+			request.LastLogIndex, request.ConfigurationIndex)
 	}
 	return checkConfiguration(request.Configuration)
 }

@@ -98,7 +98,8 @@ func (s *valueScanner) takeByteOfHead(b byte) (err error) {
 	}
 	s.missing, s.valuesSoFar = max(s.missing, 1)-1+inner, s.valuesSoFar+inner
 	if s.bytesSoFar += s.payload; s.bytesSoFar > s.maxBytes || s.valuesSoFar > maxMessageValues {
-		return fmt.Errorf("a message has more than %d bytes or %d values: its sender is faulty, or has a much higher --max-value-bytes or --batch-bytes", s.maxBytes, maxMessageValues)
+		return fmt.Errorf("a message has more than %d bytes or %d values: its sender is faulty, or has a much higher "+
+			"--max-value-bytes or --batch-bytes", s.maxBytes, maxMessageValues)
 	}
 	return nil
 }

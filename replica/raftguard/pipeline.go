@@ -41,14 +41,23 @@ type pipeline struct {
 // newPipeline wraps inner and starts the relay goroutine. That goroutine ends when raft's
 // replication loop closes the pipeline.
 func newPipeline(t *transport, to raft.ServerID, inner raft.AppendPipeline) *pipeline {
-	p := &pipeline{AppendPipeline: inner, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{}), ended: make(chan struct{})}
+	p := &pipeline{
+		AppendPipeline: inner,
+		t:              t,
+		to:             to,
+		answers:        make(chan raft.AppendFuture),
+		closed:         make(chan struct{}),
+		ended:          make(chan struct{}),
+	}
 	p.answered = await.NewSignal()
 	go p.relay()
 	return p
 }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	if err := cmp.Or(p.t.holdRemoval(p.to, args), p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
 		return nil, err
 	}
@@ -59,7 +68,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if count > 0 && p.t.traffic.transfers.Load() == 0 {
 		isFull := count == p.t.cfg.Raft.MaxAppendEntries || len(args.Entries) < count
 		if last := args.Entries[len(args.Entries)-1].Index; isFull && last < p.t.logEnd() {
-			return nil, fmt.Errorf("%s has fallen behind at entry %d: it will catch up outside the pipeline", p.to, last)
+			return nil, fmt.Errorf("%s has fallen behind at entry %d: it will catch up outside the pipeline",
+				p.to, last)
 		}
 	}
 	if p.isIdle(args) {
@@ -131,7 +141,8 @@ func (p *pipeline) relay() {
 		}
 		p.inFlight.Add(-1)
 		p.answered.Send()
-		p.t.early.holdReply(answer.Request(), answer.Response()) // also after an error, because raft counts a successful response regardless of the error
+		// also after an error, because raft counts a successful response regardless of the error
+		p.t.early.holdReply(answer.Request(), answer.Response())
 		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
 		if !last {
 			p.t.contacts.answered(p.to, answer.Request(), answer.Start())

@@ -20,7 +20,8 @@ const commitPollInterval = 5 * time.Millisecond
 func (t *transport) holdRemoval(to raft.ServerID, request *raft.AppendEntriesRequest) error {
 	for index := uncommittedRemoval(to, request); index != 0; time.Sleep(commitPollInterval) {
 		r := t.raft.Load()
-		isCommitted := r.CommitIndex() >= index // read this before the term, because a later term may commit a different entry at index
+		// read this before the term, because a later term may commit a different entry at index
+		isCommitted := r.CommitIndex() >= index
 		if r.State() != raft.Leader || t.isTermOver(request.Term) {
 			return errTermOver
 		}

@@ -32,9 +32,14 @@ func (t *transport) answerLateSnapshot(rpc raft.RPC) bool {
 		return false
 	}
 	term := r.CurrentTerm()
-	answerUnread(rpc, &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term, Success: request.Term >= term}, nil)
+	answerUnread(rpc, &raft.InstallSnapshotResponse{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+		Term:      term,
+		Success:   request.Term >= term,
+	}, nil)
 	t.cfg.LateSnapshots.Inc()
-	t.cfg.Logger.Info("refused a late snapshot", "snapshot_index", request.LastLogIndex, "commit_index", r.CommitIndex())
+	t.cfg.Logger.Info("refused a late snapshot",
+		"snapshot_index", request.LastLogIndex, "commit_index", r.CommitIndex())
 	return true
 }
 
@@ -90,7 +95,8 @@ func (r *checkedReader) Read(b []byte) (int, error) {
 		r.passed, w = io.Pipe()
 		go func() {
 			err := r.check(io.TeeReader(r.from, w))
-			_, _ = io.Copy(io.Discard, r.from) // drain the snapshot, or raft would parse the rest of it as the next message
+			// drain the snapshot, or raft would parse the rest of it as the next message
+			_, _ = io.Copy(io.Discard, r.from)
 			w.CloseWithError(err)
 		}()
 	}

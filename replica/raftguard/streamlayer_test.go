@@ -35,7 +35,9 @@ func TestSnapshotFromDeadPeerTimesOut(t *testing.T) {
 		var got bytes.Buffer
 		began := time.Now()
 		_, err = got.ReadFrom(snapshotReader{conn, layer, timeout})
-		if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || got.String() != "partpartpart" || took != 3*(timeout-time.Second)+timeout {
+		took := time.Since(began)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || got.String() != "partpartpart" ||
+			took != 3*(timeout-time.Second)+timeout {
 			t.Errorf("read %q, %v after %s", got.String(), err, took)
 		}
 		if _, err := conn.Read(make([]byte, 8)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -66,7 +68,12 @@ func TestRestOfRefusedSnapshotIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = time.Second
 		layer := newTestLayer()
-		transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: layer, MaxPool: 1, Timeout: time.Minute, Logger: hclog.NewNullLogger()})
+		transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream:  layer,
+			MaxPool: 1,
+			Timeout: time.Minute,
+			Logger:  hclog.NewNullLogger(),
+		})
 		far, near := net.Pipe()
 		layer.accept <- near
 		message := func(kind byte, v any) []byte {
@@ -75,10 +82,18 @@ func TestRestOfRefusedSnapshotIsRead(t *testing.T) {
 			return b.Bytes()
 		}
 		const appendEntries, installSnapshot = 0, 2
-		value := message(appendEntries, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("evil"), Addr: []byte("evil")}, Term: 1 << 40})
+		value := message(appendEntries, &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("evil"), Addr: []byte("evil")},
+			Term:      1 << 40,
+		})
 		half := bytes.Repeat([]byte("x"), 1000)
 		go func() {
-			_, _ = far.Write(message(installSnapshot, &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: 1, Size: int64(len(half) + len(value))}))
+			_, _ = far.Write(message(installSnapshot, &raft.InstallSnapshotRequest{
+				RPCHeader:       raft.RPCHeader{ProtocolVersion: 3},
+				SnapshotVersion: 1,
+				Term:            1,
+				Size:            int64(len(half) + len(value)),
+			}))
 			_, _ = far.Write(half)
 			go func() { _, _ = io.Copy(io.Discard, far) }() // the replies
 			<-time.After(5 * timeout)

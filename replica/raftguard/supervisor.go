@@ -206,7 +206,8 @@ func (s *Supervisor) replaceRaft(reason string, fix func() error) {
 	defer cancel()
 	err := old.Close(ctx)
 	if err != nil && s.handle.ctx.Err() != nil {
-		s.handle.instance.Store(old) // the replica is closing; put the instance back so that the controller's Close waits for it
+		// the replica is closing; put the instance back so that the controller's Close waits for it
+		s.handle.instance.Store(old)
 		return
 	}
 	if err == nil && fix != nil {

@@ -51,7 +51,11 @@ const replicateRetry = 50 * time.Millisecond
 func newTransport(cfg *Config, traffic *Traffic, log guardedLog, early *earlyLog, started *lateRaft) *transport {
 	stream := newStreamLayer(cfg, &traffic.ReceivedBytes)
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream, MaxPool: keptConnections, MaxRPCsInFlight: maxMessagesInFlight, Timeout: cfg.RPCTimeout, Logger: NewLogger(cfg.Logger).Named("transport"),
+		Stream:          stream,
+		MaxPool:         keptConnections,
+		MaxRPCsInFlight: maxMessagesInFlight,
+		Timeout:         cfg.RPCTimeout,
+		Logger:          NewLogger(cfg.Logger).Named("transport"),
 	})
 	return &transport{
 		NetworkTransport: inner, cfg: cfg, traffic: traffic, raft: started, log: log, early: early, stream: stream,
@@ -79,7 +83,8 @@ func (t *transport) relay() {
 			if t.early.refuseUnsynced(rpc) {
 				continue
 			}
-			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
+			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) ||
+				t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
@@ -137,10 +142,13 @@ func (t *transport) checkDisk() error {
 }
 
 // AppendEntries implements raft.Transport.
-func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(
+	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	shorten(args)
 	if isHeartbeat(args) && !t.holdHeartbeat(id, args.Term) {
-		*resp = raft.AppendEntriesResponse{Term: args.Term} // drop the heartbeat without returning an error, which raft would log
+		// drop the heartbeat without returning an error, which raft would log
+		*resp = raft.AppendEntriesResponse{Term: args.Term}
 		return nil
 	}
 	for {
@@ -191,11 +199,18 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *transport) InstallSnapshot(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	if err := t.checkDisk(); err != nil {
 		return err
 	}
-	if t.isTermOver(args.Term) { // otherwise the follower might receive the whole snapshot only to refuse it (guard G15)
+	// otherwise the follower might receive the whole snapshot only to refuse it (guard G15)
+	if t.isTermOver(args.Term) {
 		return errTermOver
 	}
 	return t.traffic.SentSnapshots.track(string(id), args.Size, data, func(data io.Reader) error {

@@ -67,7 +67,12 @@ func TestVoteRequestIsRepeatedAfterQuickFailure(t *testing.T) {
 		for failures, want := range map[int]struct {
 			asked int
 			err   bool
-		}{0: {1, false}, 1: {2, false}, keptConnections: {keptConnections + 1, false}, keptConnections + 5: {keptConnections + 1, true}} {
+		}{
+			0:                   {1, false},
+			1:                   {2, false},
+			keptConnections:     {keptConnections + 1, false},
+			keptConnections + 5: {keptConnections + 1, true},
+		} {
 			asked := 0
 			err := transport.requestVoteWithRetry(func() error {
 				if asked++; asked <= failures {
@@ -85,7 +90,12 @@ func TestVoteRequestIsRepeatedAfterQuickFailure(t *testing.T) {
 // TestLongMessageIsShortened: a replication message has at most messageBytes, or one entry.
 func TestLongMessageIsShortened(t *testing.T) {
 	for _, c := range []struct{ size, entries, want int }{
-		{0, 0, 0}, {10, 64, 64}, {messageBytes / 2, 64, 2}, {messageBytes/2 + 1, 64, 1}, {messageBytes + 1, 1, 1}, {messageBytes + 1, 3, 1},
+		{0, 0, 0},
+		{10, 64, 64},
+		{messageBytes / 2, 64, 2},
+		{messageBytes/2 + 1, 64, 1},
+		{messageBytes + 1, 1, 1},
+		{messageBytes + 1, 3, 1},
 	} {
 		args := &raft.AppendEntriesRequest{}
 		for i := range c.entries {
@@ -101,7 +111,8 @@ func TestSentBytesOfASnapshotAreCounted(t *testing.T) {
 	var s SentSnapshots
 	err := s.track("n4~a", 10, strings.NewReader("0123456789"), func(content io.Reader) error {
 		_, _ = content.Read(make([]byte, 4))
-		if got, want := s.Progress(), []wire.SnapshotTransfer{{To: "n4~a", SentBytes: 4, Bytes: 10}}; !slices.Equal(got, want) {
+		got, want := s.Progress(), []wire.SnapshotTransfer{{To: "n4~a", SentBytes: 4, Bytes: 10}}
+		if !slices.Equal(got, want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 		return io.ErrClosedPipe

@@ -18,7 +18,8 @@ import (
 //
 // It does not recommend restoring a copy of the directory, because an older copy lacks votes and
 // entries that the node has acknowledged.
-const DamageAdvice = "keep this data directory for inspection, and start the node under the same name with an empty one: it gets its data again from the other nodes (a cluster of one node needs a backup: kvorum restore)"
+const DamageAdvice = "keep this data directory for inspection, and start the node under the same name with an empty " +
+	"one: it gets its data again from the other nodes (a cluster of one node needs a backup: kvorum restore)"
 
 var errLogInUse = errors.New("is in use by another process")
 
@@ -120,14 +121,20 @@ func readBoltMeta(f io.ReaderAt, size int64) (boltMeta, error) {
 func parseBoltMeta(b []byte, pageSize int64) (m boltMeta, ok bool) {
 	sum := fnv.New64a()
 	sum.Write(b[:56])
-	if binary.LittleEndian.Uint32(b[0:]) != boltMagic || binary.LittleEndian.Uint64(b[56:]) != sum.Sum64() || int64(binary.LittleEndian.Uint32(b[8:])) != pageSize {
+	if binary.LittleEndian.Uint32(b[0:]) != boltMagic || binary.LittleEndian.Uint64(b[56:]) != sum.Sum64() ||
+		int64(binary.LittleEndian.Uint32(b[8:])) != pageSize {
 		return boltMeta{}, false
 	}
-	return boltMeta{pageSize: pageSize, root: binary.LittleEndian.Uint64(b[16:]), pages: binary.LittleEndian.Uint64(b[40:]), transaction: binary.LittleEndian.Uint64(b[48:])}, true
+	return boltMeta{
+		pageSize:    pageSize,
+		root:        binary.LittleEndian.Uint64(b[16:]),
+		pages:       binary.LittleEndian.Uint64(b[40:]),
+		transaction: binary.LittleEndian.Uint64(b[48:]),
+	}, true
 }
 
 func newerMeta(a, b boltMeta) boltMeta {
-	if a.pages == 0 || b.pages > 0 && b.transaction > a.transaction {
+	if a.pages == 0 || (b.pages > 0 && b.transaction > a.transaction) {
 		return b
 	}
 	return a

@@ -21,7 +21,8 @@ func (f *raftFile) guarded(call func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			if _, isFault := p.(interface{ Addr() uintptr }); isFault { // Go's own message would misleadingly mention a nil pointer
+			// Go's own message would misleadingly mention a nil pointer
+			if _, isFault := p.(interface{ Addr() uintptr }); isFault {
 				p = "the disk reports an error, or the file is damaged"
 			}
 			found := fmt.Errorf("%s cannot be read (%v): %s", f.path, p, RestartAdvice)

@@ -87,7 +87,8 @@ func (t *boltTree) elements(page []byte) error {
 		return errors.New("it is incomplete")
 	}
 	kind, count := binary.LittleEndian.Uint16(page[8:]), int(binary.LittleEndian.Uint16(page[10:]))
-	if kind != boltBranch && kind != boltLeaf || kind == boltBranch && count == 0 || boltPageHeader+count*boltElement > len(page) {
+	if (kind != boltBranch && kind != boltLeaf) || (kind == boltBranch && count == 0) ||
+		boltPageHeader+count*boltElement > len(page) {
 		return errors.New("it is not a page of a tree")
 	}
 	var before []byte

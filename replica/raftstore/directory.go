@@ -38,7 +38,8 @@ func OpenDirectory(path string, want Identity) (*Directory, error) {
 	}
 	have, ok := decodeIdentity(raw)
 	if !ok {
-		return nil, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s", path, IdentityFile, DamageAdvice)
+		return nil, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s",
+			path, IdentityFile, DamageAdvice)
 	}
 	if err := have.checkFlags(path, want); err != nil {
 		return nil, err
@@ -76,7 +77,8 @@ func refuseForeignFiles(path string) error {
 		switch e.Name() {
 		case "lost+found", IdentityFile + ".tmp":
 		default:
-			return fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, or lost its identity; give an empty directory with --data", path, e.Name(), IdentityFile)
+			return fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, "+
+				"or lost its identity; give an empty directory with --data", path, e.Name(), IdentityFile)
 		}
 	}
 	return nil

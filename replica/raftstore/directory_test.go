@@ -44,7 +44,13 @@ func TestForeignOrDamagedDirectoryIsRefused(t *testing.T) {
 	must(t, os.WriteFile(f.file("notes.txt"), []byte("of another program"), 0o600))
 	f.mustRefuse("notes.txt", "not a kvorum directory", "--data")
 
-	for name, content := range map[string]string{"cut": `{"version": 1, "clus`, "empty": "", "later": `{"version": 4, "disk": "d"}`, "unchecked": `{"version": 2, "disk": "d"}`, "no disk": `{"version": 1}`} {
+	for name, content := range map[string]string{
+		"cut":       `{"version": 1, "clus`,
+		"empty":     "",
+		"later":     `{"version": 4, "disk": "d"}`,
+		"unchecked": `{"version": 2, "disk": "d"}`,
+		"no disk":   `{"version": 1}`,
+	} {
 		t.Run(name, func(t *testing.T) {
 			f := newEmptyDirectory(t)
 			must(t, os.MkdirAll(f.path, 0o700))
@@ -100,7 +106,8 @@ func TestRefusedDirectoryIsNotChanged(t *testing.T) {
 	must(t, os.WriteFile(path, whole, 0o600))
 	damaged := filepath.Join(f.path, snapshotDirectory, "2-9-2")
 	must(t, os.MkdirAll(damaged, 0o700))
-	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
+	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"),
+		[]byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
 	must(t, os.WriteFile(filepath.Join(damaged, "state.bin"), []byte("damaged"), 0o600))
 	f.mustRefuse("newest snapshot is corrupt")
 
@@ -250,7 +257,8 @@ func TestFlippedBitInIdentityIsRefused(t *testing.T) {
 			refused++
 			continue
 		}
-		if have.Version != good.Version || have.Disk != good.Disk || !maps.Equal(have.Peers, good.Peers) || have.Formed != good.Formed || have.ShardCount != good.ShardCount {
+		if have.Version != good.Version || have.Disk != good.Disk || !maps.Equal(have.Peers, good.Peers) ||
+			have.Formed != good.Formed || have.ShardCount != good.ShardCount {
 			t.Errorf("bit %d: taken for %+v", bit, have)
 		}
 	}

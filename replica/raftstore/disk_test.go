@@ -16,7 +16,13 @@ func TestDiskIsStalledWhileOldestWriteHangs(t *testing.T) {
 		t.Fatalf("%v before any write", s)
 	}
 	begun, release, ended := make(chan struct{}), make(chan struct{}), make(chan error)
-	go func() { ended <- d.Watch(func() error { close(begun); <-release; return nil }) }()
+	go func() {
+		ended <- d.Watch(func() error {
+			close(begun)
+			<-release
+			return nil
+		})
+	}()
 	if <-begun; d.State() != DiskStalled {
 		t.Fatalf("%v while a write hangs", d.State())
 	}

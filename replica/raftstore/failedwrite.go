@@ -74,7 +74,10 @@ func (f *raftFile) reopen() error {
 }
 
 func openBoltToRead(path string) (*raftboltdb.BoltStore, error) {
-	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true}})
+	return raftboltdb.New(raftboltdb.Options{
+		Path:        path,
+		BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true},
+	})
 }
 
 // rewriteMeta makes the newest meta page durable by writing it again. A sync alone is not enough,

@@ -70,7 +70,8 @@ func (have Identity) checkFlags(path string, want Identity) error {
 		{"slot function", have.SlotFunction, want.SlotFunction},
 	} {
 		if f.have != f.want {
-			return fmt.Errorf("data directory %s belongs to %s %s, but %s %s was expected there: put back the directory that belongs there, or give another with --data", path, f.what, f.have, f.what, f.want)
+			return fmt.Errorf("data directory %s belongs to %s %s, but %s %s was expected there: put back the "+
+				"directory that belongs there, or give another with --data", path, f.what, f.have, f.what, f.want)
 		}
 	}
 	return nil

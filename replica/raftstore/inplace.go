@@ -14,14 +14,16 @@ import (
 // because they may be temporary and writes will notice them anyway.
 func CheckInPlace(path string, opened fs.FileInfo) error {
 	now, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && opened != nil && !os.SameFile(now, opened) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) ||
+		(err == nil && opened != nil && !os.SameFile(now, opened)) {
 		return errNotInPlace(path)
 	}
 	return nil
 }
 
 func errNotInPlace(path string) error {
-	return fmt.Errorf("%s was truncated, deleted, replaced or unmounted while the node ran: put the original back (never an older copy), or %s", path, DamageAdvice)
+	return fmt.Errorf("%s was truncated, deleted, replaced or unmounted while the node ran: "+
+		"put the original back (never an older copy), or %s", path, DamageAdvice)
 }
 
 // CheckInPlace returns an error if the store's files were deleted or replaced, so that the next
@@ -54,7 +56,8 @@ func (f *raftFile) checkInPlace() error {
 	if opened == nil {
 		return nil
 	}
-	if err := CheckInPlace(f.path, *opened); f.opened.Load() == opened { // ignore the result if shrink has replaced the file during the check
+	// ignore the result if shrink has replaced the file during the check
+	if err := CheckInPlace(f.path, *opened); f.opened.Load() == opened {
 		return err
 	}
 	return nil
@@ -71,7 +74,7 @@ func (s *Snapshots) checkInPlace() error {
 		return nil
 	}
 	entries, err := os.ReadDir(s.directory)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return errNotInPlace(s.directory)
 	}
 	return nil

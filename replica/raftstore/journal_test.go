@@ -74,7 +74,10 @@ func TestCleanStopLeavesAllEntriesInRaftBoltDB(t *testing.T) {
 }
 
 func TestEntriesWaitForADirectoryThatIsPutBack(t *testing.T) {
-	for name, substitute := range map[string]string{"empty": memdir.New(t), "of another node": newUsedDirectory(t).path} {
+	for name, substitute := range map[string]string{
+		"empty":           memdir.New(t),
+		"of another node": newUsedDirectory(t).path,
+	} {
 		f, original := newCrashedDirectory(t), filepath.Join(memdir.New(t), "n0")
 		must(t, os.Rename(f.path, original))
 		must(t, os.CopyFS(f.path, os.DirFS(substitute)))
@@ -114,7 +117,10 @@ func TestStoppedReplicaNeedsTheJournalOnlyAfterACrash(t *testing.T) {
 		must(t, os.Remove(filepath.Join(node, journalFile)))
 		stopped, err := CheckStopped(filepath.Join(node, "n0"), NewJournal(node, 0, nil, nil), nil)
 		if err == nil {
-			err = stopped.Entries(func(entry *raft.Log) bool { last = entry.Index; return true })
+			err = stopped.Entries(func(entry *raft.Log) bool {
+				last = entry.Index
+				return true
+			})
 		}
 		return last, err
 	}

@@ -23,7 +23,8 @@ func LockDirectory(path string) (unlock func() error, err error) {
 		return nil, err
 	}
 	err = syscall.EWOULDBLOCK
-	for end := time.Now().Add(lockTimeout); err == syscall.EWOULDBLOCK && time.Now().Before(end); time.Sleep(lockPause) {
+	for end := time.Now().Add(lockTimeout); err == syscall.EWOULDBLOCK &&
+		time.Now().Before(end); time.Sleep(lockPause) {
 		if err = syscall.Flock(int(directory.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 			return directory.Close, nil
 		}
@@ -31,8 +32,10 @@ func LockDirectory(path string) (unlock func() error, err error) {
 	if err != nil {
 		directory.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("data directory %s is in use by another process: stop that one, or give this node another --data", path)
+			return nil, fmt.Errorf(
+				"data directory %s is in use by another process: stop that one, or give this node another --data", path)
 		}
 	}
-	return func() error { return nil }, nil // continue without a lock, because some network file systems do not support locks
+	// continue without a lock, because some network file systems do not support locks
+	return func() error { return nil }, nil
 }

@@ -113,8 +113,13 @@ func TestCacheServesOnlyWhatIsStored(t *testing.T) {
 // what was sealed.
 func TestEntryChecksumFindsDamage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := &raft.Log{Index: rapid.Uint64().Draw(t, "index"), Term: rapid.Uint64().Draw(t, "term"), Type: raft.LogType(rapid.IntRange(0, 5).Draw(t, "type")),
-			Data: rapid.SliceOf(rapid.Byte()).Draw(t, "data"), Extensions: rapid.SliceOfN(rapid.Byte(), 0, 9).Draw(t, "extensions")}
+		l := &raft.Log{
+			Index:      rapid.Uint64().Draw(t, "index"),
+			Term:       rapid.Uint64().Draw(t, "term"),
+			Type:       raft.LogType(rapid.IntRange(0, 5).Draw(t, "type")),
+			Data:       rapid.SliceOf(rapid.Byte()).Draw(t, "data"),
+			Extensions: rapid.SliceOfN(rapid.Byte(), 0, 9).Draw(t, "extensions"),
+		}
 		s := seal(l)
 		back := *s
 		if err := unseal(&back); err != nil || !bytes.Equal(back.Extensions, l.Extensions) {
@@ -155,8 +160,10 @@ func TestDeleteRangeKeepsLastEntryOfPrefix(t *testing.T) {
 		must(t, err)
 		last, err := s.LastIndex()
 		must(t, err)
-		if row.first > 0 && (first != row.first || last != row.last) || row.first == 0 && last >= first && last > 0 {
-			t.Errorf("after DeleteRange(%d, %d): %d to %d, want %d to %d", row.low, row.high, first, last, row.first, row.last)
+		if (row.first > 0 && (first != row.first || last != row.last)) ||
+			(row.first == 0 && last >= first && last > 0) {
+			t.Errorf("after DeleteRange(%d, %d): %d to %d, want %d to %d",
+				row.low, row.high, first, last, row.first, row.last)
 		}
 		var l raft.Log
 		if row.high == 10 && s.GetLog(10, &l) != raft.ErrLogNotFound {
@@ -296,14 +303,17 @@ func TestLogSizeIsExactToOneStep(t *testing.T) {
 		l.add(i, 1, size(i))
 	}
 	near := func(got, want uint64) bool { return got+2*l.step+400 >= want && got <= want+2*l.step+400 }
-	for _, r := range [][2]uint64{{0, last}, {1, 2}, {700, 4000}, {4990, last}, {last, last}, {last, last + 9}, {900, 800}} {
+	for _, r := range [][2]uint64{
+		{0, last}, {1, 2}, {700, 4000}, {4990, last}, {last, last}, {last, last + 9}, {900, 800},
+	} {
 		if got, want := l.Between(r[0], r[1]), sum(min(r[0], last), min(r[1], last)); !near(got, want) {
 			t.Errorf("entries %d to %d: %d bytes, want %d", r[0]+1, r[1], got, want)
 		}
 	}
 	for _, bytes := range []uint64{1, 5000, 100_000, 1 << 30} {
 		entries := l.Newest(bytes, 0)
-		if got := sum(last-entries, last); entries > 1 && (got > bytes || !near(got, min(bytes, sum(0, last)))) && bytes != 1<<30 {
+		got := sum(last-entries, last)
+		if entries > 1 && (got > bytes || !near(got, min(bytes, sum(0, last)))) && bytes != 1<<30 {
 			t.Errorf("the newest %d entries have %d bytes, want %d at most", entries, got, bytes)
 		}
 	}

@@ -71,7 +71,10 @@ func (c *logCache) clear() {
 	c.reset()
 }
 
-func (c *logCache) reset() { c.mu.entries, c.mu.head = nil, 0; c.bytes.Store(0) }
+func (c *logCache) reset() {
+	c.mu.entries, c.mu.head = nil, 0
+	c.bytes.Store(0)
+}
 
 func (c *logCache) size() uint64 { return c.bytes.Load() }
 

@@ -24,7 +24,8 @@ var errChecksum = errors.New("log entry fails its checksum")
 // seal returns a copy of l with its checksum.
 func seal(l *raft.Log) *raft.Log {
 	c := *l
-	c.Extensions = binary.BigEndian.AppendUint32(append(make([]byte, 0, len(l.Extensions)+checksumBytes), l.Extensions...), checksum(l))
+	c.Extensions = binary.BigEndian.AppendUint32(append(make([]byte, 0, len(l.Extensions)+checksumBytes),
+		l.Extensions...), checksum(l))
 	return &c
 }
 

@@ -129,7 +129,9 @@ func (f *raftFile) DeleteRange(low, high uint64) error {
 	if err != nil {
 		return err
 	}
-	if low > first { // a deletion at the beginning need not be recorded, because complete trims the copy's beginning anyway
+	// a deletion at the beginning need not be recorded, because complete trims the copy's beginning
+	// anyway
+	if low > first {
 		f.changed = min(f.changed, low)
 	}
 	return f.write(func() error { return f.store.DeleteRange(low, high) })

@@ -80,7 +80,8 @@ func (m *logModel) check(file *raftFile) {
 	must(m.t, err)
 	last, err := file.LastIndex()
 	must(m.t, err)
-	if wantFirst, wantLast := m.first, m.last; len(m.entries) > 0 && (first != wantFirst || last != wantLast) || len(m.entries) == 0 && last != 0 {
+	wantFirst, wantLast := m.first, m.last
+	if (len(m.entries) > 0 && (first != wantFirst || last != wantLast)) || (len(m.entries) == 0 && last != 0) {
 		m.t.Fatalf("the file has %d to %d, want %d to %d", first, last, wantFirst, wantLast)
 	}
 	for i, want := range m.entries {

@@ -66,7 +66,9 @@ func (f *raftFile) copyWhileWriting(ctx context.Context, to raft.LogStore) (next
 
 // finish completes the copy and renames it to the name of the file. It returns the store of the old
 // file, or nil if the file was not replaced.
-func (f *raftFile) finish(ctx context.Context, to *raftboltdb.BoltStore, next uint64, retry func(step func() error) error) (old *raftboltdb.BoltStore, err error) {
+func (f *raftFile) finish(
+	ctx context.Context, to *raftboltdb.BoltStore, next uint64, retry func(step func() error) error,
+) (old *raftboltdb.BoltStore, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	f.opened.Store(nil)

@@ -26,7 +26,9 @@ func TestFlippedBitInSnapshotDescriptionIsFound(t *testing.T) {
 	snapshots := filepath.Join(directory, "snapshots")
 	store := &Snapshots{FileSnapshotStore: inner, directory: snapshots}
 	_, transport := raft.NewInmemTransport("a")
-	sink, err := store.Create(1, 842, 3, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}, 1, transport)
+	sink, err := store.Create(1, 842, 3, raft.Configuration{
+		Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}},
+	}, 1, transport)
 	must(t, err)
 	_, err = sink.Write([]byte("content"))
 	must(t, errors.Join(err, sink.Close()))
@@ -80,10 +82,13 @@ func TestSnapshotWithoutChecksumIsAccepted(t *testing.T) {
 	store, err := raft.NewFileSnapshotStore(directory, 2, io.Discard)
 	must(t, err)
 	_, transport := raft.NewInmemTransport("a")
-	sink, err := store.Create(1, 842, 3, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}}, 1, transport)
+	sink, err := store.Create(1, 842, 3, raft.Configuration{
+		Servers: []raft.Server{{ID: "a", Address: "a"}},
+	}, 1, transport)
 	must(t, err)
 	must(t, sink.Close())
-	if index, term, err := newestSnapshot(filepath.Join(directory, "snapshots")); index != 842 || term != 3 || err != nil {
+	if index, term, err := newestSnapshot(filepath.Join(directory, "snapshots")); index != 842 ||
+		term != 3 || err != nil {
 		t.Errorf("index %d, term %d, %v", index, term, err)
 	}
 }
@@ -102,7 +107,8 @@ func TestRestOfARemovedSnapshotGoesAtTheStart(t *testing.T) {
 		must(t, sink.Close())
 		directories = append(directories, filepath.Join(store.directory, sink.ID()))
 	}
-	must(t, errors.Join(os.Remove(filepath.Join(directories[0], "meta.json")), os.Remove(filepath.Join(directories[2], "meta.json"))))
+	must(t, errors.Join(os.Remove(filepath.Join(directories[0], "meta.json")),
+		os.Remove(filepath.Join(directories[2], "meta.json"))))
 	_, err = openSnapshots(parent, 3, nil, hclog.NewNullLogger())
 	must(t, err)
 	if left, _ := filepath.Glob(filepath.Join(store.directory, "*")); !slices.Equal(left, directories[1:]) {

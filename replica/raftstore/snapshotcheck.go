@@ -89,7 +89,8 @@ func listSnapshots(directory string) ([]storedSnapshot, error) {
 			continue
 		}
 		var s storedSnapshot
-		if json.NewDecoder(bytes.NewReader(raw)).Decode(&s) != nil || s.Version < raft.SnapshotVersionMin || s.Version > raft.SnapshotVersionMax {
+		if json.NewDecoder(bytes.NewReader(raw)).Decode(&s) != nil || s.Version < raft.SnapshotVersionMin ||
+			s.Version > raft.SnapshotVersionMax {
 			continue
 		}
 		err = s.contradicts(e.Name(), raw)

@@ -39,7 +39,13 @@ type Snapshots struct {
 // Create implements raft.SnapshotStore. Raft's Create creates both files of the snapshot, so
 // syncing the snapshot's directory right afterwards makes their names durable. Create also writes a
 // checksum of the metadata.
-func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
+func (s *Snapshots) Create(
+	version raft.SnapshotVersion,
+	index, term uint64,
+	configuration raft.Configuration,
+	configurationIndex uint64,
+	transport raft.Transport,
+) (raft.SnapshotSink, error) {
 	if err := s.checkOrder(index, term); err != nil {
 		return nil, err
 	}
@@ -54,7 +60,12 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 		s.finished.Raise(index)
 	}}
 	described := raft.SnapshotMeta{
-		Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
+		Version:            version,
+		ID:                 sink.ID(),
+		Index:              index,
+		Term:               term,
+		Configuration:      configuration,
+		ConfigurationIndex: configurationIndex,
 	}
 	// Raft creates the directory readable by everybody, so restrict it before it contains data. The
 	// error is ignored, because the node has already warned at startup if it cannot change
@@ -86,8 +97,9 @@ func (s *Snapshots) removeBegun(index, term uint64) {
 // would be missing.
 func (s *Snapshots) checkOrder(index, term uint64) error {
 	newest, newestTerm, err := s.Newest()
-	if err == nil && (index > newest && term < newestTerm || index < newest && term > newestTerm) {
-		return fmt.Errorf("a snapshot up to entry %d of term %d contradicts the one up to entry %d of term %d", index, term, newest, newestTerm)
+	if err == nil && ((index > newest && term < newestTerm) || (index < newest && term > newestTerm)) {
+		return fmt.Errorf("a snapshot up to entry %d of term %d contradicts the one up to entry %d of term %d",
+			index, term, newest, newestTerm)
 	}
 	return nil // a damaged snapshot must not prevent a new one
 }
@@ -132,7 +144,8 @@ func (s *Snapshots) OpenForRestore(id string) (*raft.SnapshotMeta, io.ReadCloser
 // List implements raft.SnapshotStore. It fails if any snapshot is damaged. Falling back to an older
 // snapshot is not possible, because the log entries after that snapshot are already deleted.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	first := s.first.Load() // load this before listing, because a concurrent call may find a new snapshot and clear s.first
+	// load this before listing, because a concurrent call may find a new snapshot and clear s.first
+	first := s.first.Load()
 	list, err := s.FileSnapshotStore.List()
 	if err != nil {
 		return nil, err
@@ -334,6 +347,7 @@ func (s *syncingSink) removeAfter(err error) error {
 // removeUnfinished removes the temporary directory of a snapshot, if it is still there. If that
 // fails, the next start removes it.
 func removeUnfinished(directory string) {
-	_ = os.Truncate(filepath.Join(directory, "state.bin"), 0) // truncate first: raft may have left the file open, and then deleting it would free no space
+	// truncate first: raft may have left the file open, and then deleting it would free no space
+	_ = os.Truncate(filepath.Join(directory, "state.bin"), 0)
 	_ = os.RemoveAll(directory)
 }

@@ -76,7 +76,8 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 // than index. That means that the snapshot was skipped because its metadata is unreadable, and that
 // the replica had newer data than could be read.
 func (s *Stopped) CheckNothingAfter(index uint64) error {
-	snapshots, _ := os.ReadDir(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has already read this directory, if it exists
+	// CheckStopped has already read this directory, if it exists
+	snapshots, _ := os.ReadDir(filepath.Join(s.directory.path, snapshotDirectory))
 	for _, snapshot := range snapshots {
 		var term, last uint64
 		_, err := fmt.Sscanf(snapshot.Name(), "%d-%d-", &term, &last)
@@ -89,7 +90,8 @@ func (s *Stopped) CheckNothingAfter(index uint64) error {
 
 // SnapshotTime is when the newest snapshot was stored, by its name; zero if there is none.
 func (s *Stopped) SnapshotTime() time.Time {
-	list, _ := listSnapshots(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has already reported any error
+	// CheckStopped has already reported any error
+	list, _ := listSnapshots(filepath.Join(s.directory.path, snapshotDirectory))
 	if len(list) == 0 {
 		return time.Time{}
 	}

@@ -36,7 +36,11 @@ type testDirectory struct {
 }
 
 func newEmptyDirectory(t *testing.T) *testDirectory {
-	return &testDirectory{t: t, path: filepath.Join(memdir.New(t), "n0"), identity: Identity{Cluster: "test", Node: "n0", ShardCount: 1, SlotFunction: "last-byte"}}
+	return &testDirectory{
+		t:        t,
+		path:     filepath.Join(memdir.New(t), "n0"),
+		identity: Identity{Cluster: "test", Node: "n0", ShardCount: 1, SlotFunction: "last-byte"},
+	}
 }
 
 // newUsedDirectory has the log entries 1 to 30 of term 2, and this node's vote for itself in term
@@ -76,7 +80,14 @@ func (f *testDirectory) openStore(directory *Directory) (*Store, error) {
 		paths, _ := filepath.Glob(f.file("../n?"))
 		return paths
 	})
-	return Open(directory, Options{Disk: disk, Journal: f.journal, CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
+	return Open(directory, Options{
+		Disk:           disk,
+		Journal:        f.journal,
+		CacheBytes:     fixedBytes(1 << 20),
+		SizeStep:       1 << 10,
+		SnapshotRetain: 2,
+		Logger:         hclog.NewNullLogger(),
+	})
 }
 
 func (f *testDirectory) closeJournal() {

@@ -23,7 +23,8 @@ func (s *sources) offer(c *shardCopy) {
 	view := c.machine.View()
 	for bucket := range view.Buckets().All {
 		old := s[bucket]
-		if old == nil || cmp.Or(cmp.Compare(view.Ownership().Since(), old.machine.View().Ownership().Since()), c.end.compare(old.end)) > 0 {
+		if old == nil || cmp.Or(cmp.Compare(view.Ownership().Since(), old.machine.View().Ownership().Since()),
+			c.end.compare(old.end)) > 0 {
 			s[bucket] = c
 		}
 	}
@@ -60,7 +61,8 @@ type chooser struct {
 	nodes    []*stoppedNode
 	observer Observer
 	sources  sources
-	splits   map[wire.Shard]*split // indexed by the new shard's number; an element is deleted once that shard has been read
+	// indexed by the new shard's number; an element is deleted once that shard has been read
+	splits map[wire.Shard]*split
 }
 
 // split is what the replicas of a parent shard know about a shard that was split off from it.
@@ -69,7 +71,8 @@ type split struct {
 	// has log entries started from the split snapshot on its own node.
 	byNode    map[*stoppedNode]*store.SplitSnapshot
 	committed *store.SplitSnapshot // the split snapshot that is known to be committed, or nil
-	first     *shardCopy           // the new shard's initial state; nil if the split appears only in logs that are behind
+	// the new shard's initial state; nil if the split appears only in logs that are behind
+	first *shardCopy
 }
 
 // readAll reads the shards in ascending order, so that a parent is read before the shards that were
@@ -144,7 +147,9 @@ func (ch *chooser) noteReleases(parent *shardCopy) {
 
 // readReplica returns the id and the state of a node's replica of a shard. The state is nil if the
 // node has no intact replica of that shard.
-func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard wire.Shard, initial *store.SplitSnapshot) (string, *shardCopy) {
+func (ch *chooser) readReplica(
+	ctx context.Context, node *stoppedNode, shard wire.Shard, initial *store.SplitSnapshot,
+) (string, *shardCopy) {
 	for _, made := range node.Replicas {
 		if made.Shard != shard || made.Removed {
 			continue
@@ -159,7 +164,8 @@ func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard wir
 			// Remove DamageAdvice from the message, because it applies only to a cluster that is
 			// still running.
 			reason, _, _ := strings.Cut(err.Error(), raftstore.DamageAdvice)
-			ch.observer.Damaged(fmt.Errorf("%s is not used: %s", path, strings.TrimSuffix(strings.TrimRight(reason, "; "), ", or")))
+			ch.observer.Damaged(fmt.Errorf("%s is not used: %s",
+				path, strings.TrimSuffix(strings.TrimRight(reason, "; "), ", or")))
 		}
 	}
 	return "", nil

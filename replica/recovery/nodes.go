@@ -31,11 +31,13 @@ func lockNodes(directories []string) (nodes []*stoppedNode, err error) {
 		}
 		for _, other := range nodes {
 			if other.Plan.ID != record.Plan.ID {
-				return nodes, fmt.Errorf("%s belongs to cluster %s (id %s), but %s to cluster %s (id %s): name the directories of one cluster only",
+				return nodes, fmt.Errorf("%s belongs to cluster %s (id %s), but %s to cluster %s (id %s): "+
+					"name the directories of one cluster only",
 					directory, record.Cluster, record.Plan.ID, other.directory, other.Cluster, other.Plan.ID)
 			}
 			if other.Disk == record.Disk {
-				return nodes, fmt.Errorf("%s and %s are the same data directory, or copies of it: name only the newest", other.directory, directory)
+				return nodes, fmt.Errorf("%s and %s are the same data directory, or copies of it: name only the newest",
+					other.directory, directory)
 			}
 		}
 		node := &stoppedNode{directory: directory, journal: raftstore.NewJournal(directory, 0, nil, nil)}

@@ -53,7 +53,8 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 	}
 	copies := ch.sources.copies()
 	if len(copies) == 0 {
-		return nil, errors.New("these directories have no intact replica with data: name those of other nodes, or restore the last backup")
+		return nil, errors.New(
+			"these directories have no intact replica with data: name those of other nodes, or restore the last backup")
 	}
 	b := &Backup{sources: &ch.sources, Header: archive.Header{
 		Cluster: nodes[0].Cluster, ClusterID: nodes[0].Plan.ID, SlotFunction: nodes[0].Plan.SlotFunction,
@@ -72,7 +73,13 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 
 func (b *Backup) describeCopy(c *shardCopy) {
 	h, view, buckets := &b.Header, c.machine.View(), b.sources.bucketsOf(c)
-	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: buckets.String()})
+	h.Shards = append(h.Shards, archive.Shard{
+		Shard:       c.shard,
+		Index:       c.end.index,
+		Term:        c.end.term,
+		CommitIndex: c.commitIndex,
+		Slots:       buckets.String(),
+	})
 	if c.written.After(h.Time) {
 		h.Time = c.written.UTC().Truncate(time.Millisecond)
 	}
@@ -176,7 +183,12 @@ func (b *Backup) Write(ctx context.Context, to io.Writer) error {
 }
 
 func entryOf(view *store.View, key []byte, row store.Row) wire.Entry {
-	entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision), ExpiresAt: wire.DeadlineAt(row.Deadline)}
+	entry := wire.Entry{
+		Key:       key,
+		Value:     row.Value,
+		Revision:  uint64(row.Revision),
+		ExpiresAt: wire.DeadlineAt(row.Deadline),
+	}
 	if row.Expires > 0 {
 		entry.TTL = max(row.Expires, view.Elapsed()+1) - view.Elapsed() // 0 would mean no expiry
 	}

@@ -39,13 +39,19 @@ func (l testLog) withVoters(ids ...raft.ServerID) testLog {
 	for _, id := range ids {
 		members.Servers = append(members.Servers, raft.Server{ID: id})
 	}
-	return append(slices.Clip(l), &raft.Log{Index: uint64(len(l) + 1), Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)})
+	return append(slices.Clip(l), &raft.Log{
+		Index: uint64(len(l) + 1),
+		Term:  2,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(members),
+	})
 }
 
 // with adds an entry for each command.
 func (l testLog) with(term uint64, commands ...store.Command) testLog {
 	for _, c := range commands {
-		entry := raftstore.WithCommitIndex(store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}}), uint64(len(l)))
+		entry := raftstore.WithCommitIndex(store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}}),
+			uint64(len(l)))
 		entry.Index, entry.Term = uint64(len(l)+1), term
 		l = append(slices.Clip(l), &entry)
 	}
@@ -73,7 +79,12 @@ func must(t *testing.T, err error) {
 
 func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 	made, path := membership.Replica{Shard: r.shard, ID: r.node}, node.replicaDirectory(r.shard)
-	options := raftstore.Options{Disk: raftstore.NewDisk(node.directory, 1, time.Minute), SizeStep: 1, SnapshotRetain: 1, Logger: hclog.NewNullLogger()}
+	options := raftstore.Options{
+		Disk:           raftstore.NewDisk(node.directory, 1, time.Minute),
+		SizeStep:       1,
+		SnapshotRetain: 1,
+		Logger:         hclog.NewNullLogger(),
+	}
 	options.Journal = raftstore.NewJournal(node.directory, 1<<20, options.Disk, func() []string {
 		paths, _ := filepath.Glob(filepath.Join(node.directory, "shard-*"))
 		return paths
@@ -83,7 +94,12 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 		made.Parent, options.First = new(wire.Shard(1)), &raftstore.FirstState{Index: 1, Term: 1}
 	}
 	node.Replicas = append(node.Replicas, made)
-	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Cluster: "test", Shard: r.shard, Node: r.node, Disk: node.Disk})
+	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{
+		Cluster: "test",
+		Shard:   r.shard,
+		Node:    r.node,
+		Disk:    node.Disk,
+	})
 	must(t, err)
 	files, err := raftstore.Open(directory, options)
 	must(t, err)
@@ -135,7 +151,11 @@ func recoverArchive(t *testing.T, replicas []testReplica, hasCrashed bool) (*arc
 	for _, r := range replicas {
 		at := slices.IndexFunc(nodes, func(n *stoppedNode) bool { return n.Disk == r.node })
 		if at < 0 {
-			record := membership.Stopped{Cluster: "test", Disk: r.node, Plan: membership.Plan{Settings: membership.Settings{ShardCount: 2, SlotFunction: "last-byte"}}}
+			record := membership.Stopped{
+				Cluster: "test",
+				Disk:    r.node,
+				Plan:    membership.Plan{Settings: membership.Settings{ShardCount: 2, SlotFunction: "last-byte"}},
+			}
 			at, nodes = len(nodes), append(nodes, &stoppedNode{Stopped: record, directory: memdir.New(t)})
 		}
 		r.write(t, nodes[at], hasCrashed)
@@ -203,28 +223,59 @@ func TestMostAdvancedIntactReplicaIsTaken(t *testing.T) {
 	old := newLog(1).with(2, put("a", "1"), put("c", "1"))
 	longer, laterTerm := old.with(2, put("a", "2"), put("a", "3")), old.with(3, put("c", "2"))
 	runCases(t, map[string]recoveryCase{
-		"one survivor":             {"a=3 c=1 missing[0] stale[1] uncertain[a]", on(1, longer, "n1")},
-		"uncertain delete":         {"c=1 missing[0] stale[1] uncertain[a]", on(1, old.with(2, store.Command{Kind: store.CommandDelete, Key: []byte("a")}), "n1")},
-		"deadline":                 {"a=@77 c=1 missing[0]", on(1, old.with(2, store.Command{Kind: store.CommandPut, Key: []byte("a"), Deadline: 77}), "n1", "n2")},
-		"longer log":               {"a=3 c=1 missing[0]", slices.Concat(on(1, old, "n1"), on(1, longer, "n2"))},
-		"later term":               {"a=1 c=2 missing[0]", slices.Concat(on(1, laterTerm, "n1"), on(1, longer, "n2"))},
-		"half of four voters":      {"a=1 c=1 missing[0] stale[1] uncertain[c]", on(1, old.withVoters("n1", "n2", "n3", "n4"), "n1", "n2")},
-		"one has no vote":          {"a=1 c=1 missing[0] stale[1] uncertain[c]", on(1, old, "n1", "n4")},
-		"log after snapshot":       {"a=3 c=1 missing[0] stale[1] uncertain[a]", []testReplica{{node: "n1", shard: 1, log: longer, snapshot: old}}},
-		"log contradicts snapshot": {"a=1 c=2 missing[0] stale[1]", []testReplica{{node: "n1", shard: 1, log: longer, snapshot: laterTerm}}},
+		"one survivor": {"a=3 c=1 missing[0] stale[1] uncertain[a]", on(1, longer, "n1")},
+		"uncertain delete": {
+			"c=1 missing[0] stale[1] uncertain[a]",
+			on(1, old.with(2, store.Command{Kind: store.CommandDelete, Key: []byte("a")}), "n1"),
+		},
+		"deadline": {
+			"a=@77 c=1 missing[0]",
+			on(1, old.with(2, store.Command{Kind: store.CommandPut, Key: []byte("a"), Deadline: 77}), "n1", "n2"),
+		},
+		"longer log": {"a=3 c=1 missing[0]", slices.Concat(on(1, old, "n1"), on(1, longer, "n2"))},
+		"later term": {"a=1 c=2 missing[0]", slices.Concat(on(1, laterTerm, "n1"), on(1, longer, "n2"))},
+		"half of four voters": {
+			"a=1 c=1 missing[0] stale[1] uncertain[c]", on(1, old.withVoters("n1", "n2", "n3", "n4"), "n1", "n2"),
+		},
+		"one has no vote": {"a=1 c=1 missing[0] stale[1] uncertain[c]", on(1, old, "n1", "n4")},
+		"log after snapshot": {
+			"a=3 c=1 missing[0] stale[1] uncertain[a]",
+			[]testReplica{{node: "n1", shard: 1, log: longer, snapshot: old}},
+		},
+		"log contradicts snapshot": {
+			"a=1 c=2 missing[0] stale[1]", []testReplica{{node: "n1", shard: 1, log: longer, snapshot: laterTerm}},
+		},
 		"damaged log": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
 			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: longer, damage: "raft.db"})},
 		"damaged snapshot": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
-			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, snapshot: longer, damage: "snapshots/*/state.bin"})},
+			append(on(1, old, "n1"), testReplica{
+				node:     "n2",
+				shard:    1,
+				snapshot: longer,
+				damage:   "snapshots/*/state.bin",
+			})},
 		"damaged description": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
-			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, snapshot: longer, damage: "snapshots/*/meta.json"})},
+			append(on(1, old, "n1"), testReplica{
+				node:     "n2",
+				shard:    1,
+				snapshot: longer,
+				damage:   "snapshots/*/meta.json",
+			})},
 	})
 }
 
 func TestDamagedJournalMattersOnlyAfterACrash(t *testing.T) {
 	old := newLog(1).with(2, put("a", "1"))
-	replicas := append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: old.with(2, put("a", "2")), damage: "../journal"})
-	for hasCrashed, want := range map[bool]string{false: "a=2 missing[0]", true: "a=1 missing[0] stale[1] uncertain[a] damaged"} {
+	replicas := append(on(1, old, "n1"), testReplica{
+		node:   "n2",
+		shard:  1,
+		log:    old.with(2, put("a", "2")),
+		damage: "../journal",
+	})
+	for hasCrashed, want := range map[bool]string{
+		false: "a=2 missing[0]",
+		true:  "a=1 missing[0] stale[1] uncertain[a] damaged",
+	} {
 		if got := recoverFrom(t, replicas, hasCrashed); got != want {
 			t.Errorf("after a crash: %t:\n got %s\nwant %s", hasCrashed, got, want)
 		}
@@ -235,13 +286,23 @@ func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
 	handOver := &store.Split{NewShard: 2, Buckets: store.WholeSlots('c'), Epoch: 2}
 	before := newLog(1).with(2, put("a", "1"), put("c", "1"))
 	parent := before.with(2, store.Command{Kind: store.CommandSplit, Split: handOver})
-	released := testReplica{node: "n1", shard: 1, snapshot: parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})}
+	released := testReplica{
+		node:     "n1",
+		shard:    1,
+		snapshot: parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver}),
+	}
 	child := testLog{nil}.with(2, put("c", "2"))[1:]
 	runCases(t, map[string]recoveryCase{
-		"only the parent":     {"a=1 c=1 missing[0] stale[1 2]", on(1, parent, "n1")},
-		"empty new shard":     {"a=1 c=1 missing[0]", slices.Concat(on(1, parent, "n1", "n2"), on(2, nil, "n1", "n2"))},
-		"new shard has a log": {"a=1 c=2 missing[0] stale[2] uncertain[c]", slices.Concat(on(1, before, "n2"), on(1, parent, "n1"), on(2, child, "n1"))},
-		"split overwritten":   {"a=1 c=3 missing[0]", slices.Concat(on(1, parent, "n1"), on(2, nil, "n1", "n2"), on(1, before.with(3, put("c", "3")), "n2"))},
+		"only the parent": {"a=1 c=1 missing[0] stale[1 2]", on(1, parent, "n1")},
+		"empty new shard": {"a=1 c=1 missing[0]", slices.Concat(on(1, parent, "n1", "n2"), on(2, nil, "n1", "n2"))},
+		"new shard has a log": {
+			"a=1 c=2 missing[0] stale[2] uncertain[c]",
+			slices.Concat(on(1, before, "n2"), on(1, parent, "n1"), on(2, child, "n1")),
+		},
+		"split overwritten": {
+			"a=1 c=3 missing[0]",
+			slices.Concat(on(1, parent, "n1"), on(2, nil, "n1", "n2"), on(1, before.with(3, put("c", "3")), "n2")),
+		},
 		"new shard is lost":   {"a=1 missing[0 2] stale[1]", []testReplica{released}},
 		"an old owner has it": {"a=1 c=1 missing[0 2] stale[1] uncertain[c]", append(on(1, before, "n2"), released)},
 	})
@@ -303,30 +364,49 @@ func TestEachPartOfADividedSlotIsTakenFromItsOwner(t *testing.T) {
 	released := parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})
 	child := testLog{nil}.with(2, put("2a", "2"))[1:]
 	runCases(t, map[string]recoveryCase{
-		"both are there":    {"1a=2 2a=2 missing[0]", slices.Concat(on(1, before, "n3"), on(1, parent, "n1", "n2"), on(2, child, "n1", "n2"))},
+		"both are there": {
+			"1a=2 2a=2 missing[0]",
+			slices.Concat(on(1, before, "n3"), on(1, parent, "n1", "n2"), on(2, child, "n1", "n2")),
+		},
 		"new shard is lost": {"1a=2 missing[0 2] stale[1]", []testReplica{{node: "n1", shard: 1, snapshot: released}}},
 	})
 }
 
 func TestOpenTransactionsAreSettled(t *testing.T) {
 	id, primary := store.TransactionID{1}, []byte("b")
-	prepared := newLog(1).with(2, put("a", "old"), store.Command{Kind: store.CommandPrepare, Key: primary, Transaction: &store.Transaction{
-		ID: id, Then: []store.Command{put("a", "then")}, Else: []store.Command{put("a", "else")},
-	}})
-	undecided := newLog(0).with(2, store.Command{Kind: store.CommandPrepare, Key: primary, Transaction: &store.Transaction{
-		ID: id, Then: []store.Command{put("b", "then")}, Keys: [][]byte{primary, []byte("a")},
-	}})
+	prepared := newLog(1).with(2, put("a", "old"), store.Command{
+		Kind: store.CommandPrepare,
+		Key:  primary,
+		Transaction: &store.Transaction{
+			ID: id, Then: []store.Command{put("a", "then")}, Else: []store.Command{put("a", "else")},
+		},
+	})
+	undecided := newLog(0).with(2, store.Command{
+		Kind: store.CommandPrepare,
+		Key:  primary,
+		Transaction: &store.Transaction{
+			ID: id, Then: []store.Command{put("b", "then")}, Keys: [][]byte{primary, []byte("a")},
+		},
+	})
 	decided := func(d store.Decision) []testReplica {
-		return on(0, undecided.with(2, store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &store.Transaction{ID: id, Decision: d}}), "n1", "n2")
+		return on(0, undecided.with(2, store.Command{
+			Kind:        store.CommandDecide,
+			Key:         primary,
+			Transaction: &store.Transaction{ID: id, Decision: d},
+		}), "n1", "n2")
 	}
 	locked := on(1, prepared, "n1", "n2")
 	runCases(t, map[string]recoveryCase{
-		"then":             {"a=then b=then", slices.Concat(locked, decided(store.ExecuteThen))},
-		"else":             {"a=else", slices.Concat(locked, decided(store.ExecuteElse))},
-		"aborted":          {"a=old", slices.Concat(locked, decided(store.Abort))},
-		"undecided":        {"a=old", slices.Concat(locked, on(0, undecided, "n1", "n2"))},
-		"primary is lost":  {"a=old missing[0] transactions[[a b]]", locked},
-		"decision deleted": {"a=old stale[1] transactions[[a b]]", slices.Concat(on(1, prepared, "n1"), on(0, newLog(0), "n1", "n2"))},
-		"prepare is lost":  {"b=then stale[1] transactions[[a b]]", slices.Concat(on(1, newLog(1), "n1"), decided(store.ExecuteThen))},
+		"then":            {"a=then b=then", slices.Concat(locked, decided(store.ExecuteThen))},
+		"else":            {"a=else", slices.Concat(locked, decided(store.ExecuteElse))},
+		"aborted":         {"a=old", slices.Concat(locked, decided(store.Abort))},
+		"undecided":       {"a=old", slices.Concat(locked, on(0, undecided, "n1", "n2"))},
+		"primary is lost": {"a=old missing[0] transactions[[a b]]", locked},
+		"decision deleted": {
+			"a=old stale[1] transactions[[a b]]", slices.Concat(on(1, prepared, "n1"), on(0, newLog(0), "n1", "n2")),
+		},
+		"prepare is lost": {
+			"b=then stale[1] transactions[[a b]]", slices.Concat(on(1, newLog(1), "n1"), decided(store.ExecuteThen)),
+		},
 	})
 }

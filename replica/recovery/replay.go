@@ -30,10 +30,11 @@ type shardCopy struct {
 	written time.Time // when the last entry, or else the snapshot, was written
 	// committed is the state at commitIndex. If not even the split that created this shard is known
 	// to be committed, committed is a state of the parent shard, and commitIndex is 0.
-	committed      *store.View
-	commitIndex    uint64
-	splitSnapshots map[wire.Shard]*store.SplitSnapshot // all split snapshots seen during the replay, indexed by the new shard's number
-	isCurrent      bool                                // the copy is known to have all acknowledged writes (rule 3 in doc.go)
+	committed   *store.View
+	commitIndex uint64
+	// all split snapshots seen during the replay, indexed by the new shard's number
+	splitSnapshots map[wire.Shard]*store.SplitSnapshot
+	isCurrent      bool // the copy is known to have all acknowledged writes (rule 3 in doc.go)
 
 	// isReleased says that this is the first state of a new shard, and that the parent no longer
 	// keeps that state (rule 6).
@@ -43,7 +44,13 @@ type shardCopy struct {
 // copyOfSplit returns the first state of a shard that was split off from c.
 func (c *shardCopy) copyOfSplit(initial *store.SplitSnapshot) *shardCopy {
 	machine := store.NewFromSplitSnapshot(initial)
-	child := &shardCopy{shard: initial.NewShard, machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
+	child := &shardCopy{
+		shard:     initial.NewShard,
+		machine:   machine,
+		end:       position{1, 1},
+		written:   c.written,
+		committed: c.committed,
+	}
 	if c.isCurrent || initial.Index <= c.commitIndex {
 		child.committed, child.commitIndex = machine.View(), 1
 	}
@@ -63,7 +70,8 @@ func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raf
 	}
 	switch id := files.Identity; {
 	case id.Cluster != node.Cluster || id.Shard != made.Shard || id.Node != made.ID || id.Disk != node.Disk:
-		return nil, fmt.Errorf("it belongs to another data directory (cluster %s, shard %d, replica %s)", id.Cluster, id.Shard, id.Node)
+		return nil, fmt.Errorf("it belongs to another data directory (cluster %s, shard %d, replica %s)",
+			id.Cluster, id.Shard, id.Node)
 	case made.Independent && files.SnapshotIndex == 0:
 		return nil, errors.New("its snapshot is missing")
 	}
@@ -73,7 +81,9 @@ func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raf
 // replayReplica loads a replica's snapshot and applies its whole log. initial is the initial state
 // if the shard was created by a split, and nil otherwise. A replica that has stored nothing yields
 // an empty copy.
-func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, initial *store.SplitSnapshot) (*shardCopy, error) {
+func replayReplica(
+	ctx context.Context, node *stoppedNode, made membership.Replica, initial *store.SplitSnapshot,
+) (*shardCopy, error) {
 	path := node.replicaDirectory(made.Shard)
 	files, err := checkReplica(path, node, made)
 	if err != nil {
@@ -128,9 +138,9 @@ func (c *shardCopy) loadSnapshot(path string, files *raftstore.Stopped) error {
 // metadata, so the log is compared with both.
 func usableLog(files *raftstore.Stopped, snapshot *store.View) (last, commitIndex uint64, err error) {
 	err = files.Entries(func(entry *raft.Log) bool {
-		if entry.Index == files.SnapshotIndex && entry.Term != files.SnapshotTerm ||
-			entry.Index == snapshot.Index() && entry.Term != snapshot.Term() ||
-			entry.Index > snapshot.Index() && entry.Term < snapshot.Term() {
+		if (entry.Index == files.SnapshotIndex && entry.Term != files.SnapshotTerm) ||
+			(entry.Index == snapshot.Index() && entry.Term != snapshot.Term()) ||
+			(entry.Index > snapshot.Index() && entry.Term < snapshot.Term()) {
 			last, commitIndex = 0, 0
 			return false
 		}

@@ -54,13 +54,17 @@ func (s *sources) settle() (uncertain [][][]byte, err error) {
 			finish := &store.Transaction{ID: t.id, Decision: t.decision, Keys: [][]byte{key}}
 			commands[c] = append(commands[c], store.Command{Kind: store.CommandFinish, Key: key, Transaction: finish})
 		}
-		if slices.ContainsFunc(t.keys, func(key []byte) bool { c := s.of(key); return c == nil || !c.isCurrent }) {
+		if slices.ContainsFunc(t.keys, func(key []byte) bool {
+			c := s.of(key)
+			return c == nil || !c.isCurrent
+		}) {
 			slices.SortFunc(t.keys, bytes.Compare)
 			uncertain = append(uncertain, slices.CompactFunc(t.keys, bytes.Equal))
 		}
 	}
 	for c, finishes := range commands {
-		if _, err := c.machine.Apply(c.end.index+1, c.end.term, store.AppendEntry(nil, store.Entry{Commands: finishes})); err != nil {
+		if _, err := c.machine.Apply(c.end.index+1, c.end.term,
+			store.AppendEntry(nil, store.Entry{Commands: finishes})); err != nil {
 			return nil, err
 		}
 	}

@@ -63,9 +63,10 @@ func (s *replicaServer) adminRoutes() {
 		index, err := s.admin.Snapshot(ctx)
 		return snapshotReply{index}, err
 	})
-	handlePost(s, pathTransfer, "transfer", func(ctx context.Context, body wire.TransferRequest) (wire.TransferReply, error) {
-		return s.admin.Transfer(ctx, body.To)
-	})
+	handlePost(s, pathTransfer, "transfer",
+		func(ctx context.Context, body wire.TransferRequest) (wire.TransferReply, error) {
+			return s.admin.Transfer(ctx, body.To)
+		})
 	for _, kind := range slices.Sorted(maps.Keys(splitPaths())) {
 		handlePost(s, splitPaths()[kind], "split", func(ctx context.Context, split store.Split) (store.Split, error) {
 			return s.admin.ChangeSplit(ctx, kind, split)
@@ -74,7 +75,9 @@ func (s *replicaServer) adminRoutes() {
 }
 
 // handlePoll adds the route of a long poll, which may take longer than the request timeout.
-func handlePoll[Out any](s *replicaServer, path, operation string, poll func(context.Context, uint64, time.Duration) (Out, error)) {
+func handlePoll[Out any](
+	s *replicaServer, path, operation string, poll func(context.Context, uint64, time.Duration) (Out, error),
+) {
 	s.handle(http.MethodGet, path, operation, func(w http.ResponseWriter, req *http.Request) error {
 		after, wait, err := parsePollQuery(req, "the "+operation)
 		if err != nil {

@@ -26,14 +26,20 @@ const (
 
 // ExecuteBatch implements kv.Replica. It reserves the memory for the reply first, and sends nothing
 // if that fails.
-func (c replicaClient) ExecuteBatch(ctx context.Context, requests []*kv.Request, o kv.BatchOptions) (kv.ShardResults, error) {
+func (c replicaClient) ExecuteBatch(
+	ctx context.Context, requests []*kv.Request, o kv.BatchOptions,
+) (kv.ShardResults, error) {
 	r := &remoteResults{from: c.endpoint, requests: requests, held: c.client.budget.Holder()}
 	err := httpio.TakeMemory(r.held, resultsBytes+int64(encodedBytes(requests)))
 	if err != nil {
 		return nil, err
 	}
 	header := batchHeader{auto: o.Auto}
-	k := call{method: http.MethodPost, url: url.URL{Path: pathBatch}, body: encodeRequests(header.encode(), requests...)}
+	k := call{
+		method: http.MethodPost,
+		url:    url.URL{Path: pathBatch},
+		body:   encodeRequests(header.encode(), requests...),
+	}
 	if o.Auto && !kv.HasWrites(requests) {
 		k.headerTimeout = o.AttemptTimeout
 	}
@@ -95,7 +101,10 @@ func (r *remoteResults) read() (kv.Result, error) {
 	if size := r.replies.last.reply.Size; r.replies.last.refusal == nil && size > resultsBuffer {
 		if !r.held.Take(size) { // only a get can return such a large value, so failing it hides no applied write
 			_, err := io.CopyN(io.Discard, r.replies.frames.from, size)
-			return kv.Result{Err: wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value from another node: try again later, or read this key in a request of its own")}, err
+			return kv.Result{
+				Err: wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value from "+
+					"another node: try again later, or read this key in a request of its own"),
+			}, err
 		}
 		r.valueBytes = size
 	}
@@ -165,7 +174,8 @@ func decodeBatch(frames []byte, maxValue int64, held *budget.Holder) (requests [
 }
 
 func writeResults(to io.Writer, results kv.ShardResults, count int) error {
-	out := bufio.NewWriterSize(to, resultsBuffer) // a bufio.Writer keeps returning its first error, so not every write needs a check
+	// a bufio.Writer keeps returning its first error, so not every write needs a check
+	out := bufio.NewWriterSize(to, resultsBuffer)
 	_, _ = out.Write(batchHeader{incomplete: results.Incomplete()}.encode())
 	for id := range uint64(count) {
 		reply, refusal := results.Next()

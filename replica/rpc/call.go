@@ -81,10 +81,21 @@ func (e endpoint) refusalOf(response *http.Response) error {
 	}
 	err = json.Unmarshal(text, &problem)
 	if _, known := wire.Codes[problem.Code]; err != nil || !known {
-		return &wire.Error{Code: wire.CodeInternal, Detail: fmt.Sprintf("a node answered %s: %v", response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code)))}
+		return &wire.Error{
+			Code: wire.CodeInternal,
+			Detail: fmt.Sprintf("a node answered %s: %v",
+				response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code))),
+		}
 	}
 	retryAfter, _ := strconv.Atoi(response.Header.Get("Retry-After")) // 0 means the default for the error code
-	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: problem.MovedTo, Moved: problem.Moved, RetryAfter: retryAfter}
+	return &wire.Error{
+		Code:       problem.Code,
+		Detail:     problem.Detail,
+		Leader:     leader,
+		MovedTo:    problem.MovedTo,
+		Moved:      problem.Moved,
+		RetryAfter: retryAfter,
+	}
 }
 
 // call is a request to another node.
@@ -142,7 +153,15 @@ func (c call) request(ctx context.Context, to endpoint) *http.Request {
 	if !to.isNode {
 		header[wire.HeaderShard] = []string{strconv.FormatUint(uint64(to.shard), 10)}
 	}
-	request := &http.Request{Method: c.method, URL: &c.url, Host: "kvorum", Header: header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	request := &http.Request{
+		Method:     c.method,
+		URL:        &c.url,
+		Host:       "kvorum",
+		Header:     header,
+		Proto:      "HTTP/1.1",
+		ProtoMajor: 1,
+		ProtoMinor: 1,
+	}
 	if to.node == "" {
 		// The call is for whichever node has this address, so the handshake does not check who
 		// answers. If the address is a host name, do not reuse the connection. It would otherwise
@@ -182,7 +201,8 @@ func (e endpoint) openStream(ctx context.Context, path string, body io.Reader) (
 	// replies.
 	request.ContentLength, request.Body, request.Close = -1, io.NopCloser(body), true
 	go func() {
-		_ = request.Write(bufio.NewWriterSize(conn, streamBufferBytes)) // the body never ends, so Write returns only on an error
+		// the body never ends, so Write returns only on an error
+		_ = request.Write(bufio.NewWriterSize(conn, streamBufferBytes))
 		_ = conn.Close()
 	}()
 	response, err := http.ReadResponse(bufio.NewReader(conn), request)

@@ -93,7 +93,8 @@ func (s *transferStub) Transfer(ctx context.Context, fault string) (wire.Transfe
 func TestRefusalThatIsCutOffIsALostReply(t *testing.T) {
 	body := io.MultiReader(strings.NewReader(`{"code":`), iotest.ErrReader(io.ErrUnexpectedEOF))
 	err := endpoint{}.refusalOf(&http.Response{StatusCode: http.StatusMisdirectedRequest, Body: io.NopCloser(body)})
-	if write, read := wire.AsError(kv.FinalError(err)), kv.ReadError(err); write.Code != wire.CodeUnknownOutcome || read.Code != wire.CodeUnreachable {
+	write, read := wire.AsError(kv.FinalError(err)), kv.ReadError(err)
+	if write.Code != wire.CodeUnknownOutcome || read.Code != wire.CodeUnreachable {
 		t.Errorf("a write gets %v, and a read gets %v", write, read)
 	}
 }
@@ -103,8 +104,11 @@ func FuzzRefusal(f *testing.F) {
 	f.Add(`{"code":"no-leader"}`)
 	f.Add(`{"code":"new","outcome":"not-applied"}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		got := wire.AsError(endpoint{}.refusalOf(&http.Response{StatusCode: 503, Body: io.NopCloser(strings.NewReader(body))}))
-		if _, known := wire.Codes[got.Code]; !known || !json.Valid([]byte(body)) && got.Outcome() != wire.Unknown {
+		got := wire.AsError(endpoint{}.refusalOf(&http.Response{
+			StatusCode: 503,
+			Body:       io.NopCloser(strings.NewReader(body)),
+		}))
+		if _, known := wire.Codes[got.Code]; !known || (!json.Valid([]byte(body)) && got.Outcome() != wire.Unknown) {
 			t.Errorf("%q gives %+v", body, got)
 		}
 	})
@@ -115,9 +119,12 @@ func TestCallOfAnyNodeResolvesItsNameAgain(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var memory memnet.Network
 		var resolved atomic.Value
-		client := NewClient(ClientConfig{Self: peer.Identity{Cluster: "c", Node: "router"}, Dial: func(ctx context.Context, _ string) (net.Conn, error) {
-			return memory.Dial(ctx, resolved.Load().(string))
-		}})
+		client := NewClient(ClientConfig{
+			Self: peer.Identity{Cluster: "c", Node: "router"},
+			Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+				return memory.Dial(ctx, resolved.Load().(string))
+			},
+		})
 		defer client.Close()
 		for _, name := range []string{"wrong", "right"} {
 			l, _ := memory.Listen(t.Context(), "127.0.0.1:0")

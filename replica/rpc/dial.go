@@ -68,7 +68,10 @@ func (d *dialer) dial(ctx context.Context, to endpoint) (net.Conn, error) {
 		err = d.chooseAmongSeeds(ctx)
 	}
 	if err == nil && !d.adopt(theirs.ClusterID) {
-		err = &peer.Refusal{Reason: peer.WrongCluster, Detail: to.address + " belongs to another cluster with the same name"}
+		err = &peer.Refusal{
+			Reason: peer.WrongCluster,
+			Detail: to.address + " belongs to another cluster with the same name",
+		}
 	}
 	if err != nil {
 		conn.Close()
@@ -123,7 +126,8 @@ func (d *dialer) explain(err error) error {
 		return err
 	}
 	err = fmt.Errorf("%w; to use another cluster, start the router again with its nodes as --seeds", err)
-	if last, now := d.warned.Load(), time.Now(); (last == nil || now.Sub(*last) > time.Minute) && d.warned.CompareAndSwap(last, &now) {
+	last, now := d.warned.Load(), time.Now()
+	if (last == nil || now.Sub(*last) > time.Minute) && d.warned.CompareAndSwap(last, &now) {
 		d.cfg.Logger.Warn("another cluster answers", "error", err)
 	}
 	return err

@@ -28,7 +28,10 @@ func testSlowNodeGetsFewHandshakes(t *testing.T) {
 		accepted <- n
 	}()
 	const requests = 100
-	client := NewClient(ClientConfig{Security: peer.NewSecurity([]access.Secret{access.NewSecret()}), Dial: memory.Dial})
+	client := NewClient(ClientConfig{
+		Security: peer.NewSecurity([]access.Secret{access.NewSecret()}),
+		Dial:     memory.Dial,
+	})
 	var dials sync.WaitGroup
 	for range requests {
 		dials.Go(func() { _, _ = client.dialer.dial(t.Context(), endpoint{address: l.Addr().String()}) })

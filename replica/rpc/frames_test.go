@@ -49,7 +49,10 @@ func fill(t *rapid.T, v reflect.Value, except ...string) {
 
 func TestRequestsSurviveARoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := kv.Request{Operation: kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")), Consistency: wire.Linearizable}
+		want := kv.Request{
+			Operation:   kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")),
+			Consistency: wire.Linearizable,
+		}
 		unused := "Consistency MaxStale AttemptTimeout ReadConditions"
 		if want.Operation.Reads() {
 			unused = "Condition Revision BaseRevision TTL ExpiresAt Step Bounds IdempotencyKey IdempotencyNumber"
@@ -88,7 +91,8 @@ func FuzzRequestFrames(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, req := range requests {
-			if _, err := store.DecodeEntry(store.AppendEntry(nil, store.Entry{Commands: []store.Command{req.Command()}})); err != nil {
+			_, err := store.DecodeEntry(store.AppendEntry(nil, store.Entry{Commands: []store.Command{req.Command()}}))
+			if err != nil {
 				t.Fatalf("%+v: %v", req, err)
 			}
 		}

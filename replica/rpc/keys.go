@@ -35,7 +35,9 @@ func (c replicaClient) Execute(ctx context.Context, req *kv.Request) (kv.Reply, 
 		return c.callKey(ctx, req)
 	}
 	reply, err := c.client.streams.execute(ctx, c.endpoint, req)
-	if isRefusal(err, wire.CodeDraining) { // the old stream is retired; try a new one, because the node may have a new replica of the shard
+	// the old stream is retired; try a new one, because the node may have a new replica of the
+	// shard
+	if isRefusal(err, wire.CodeDraining) {
 		reply, err = c.client.streams.execute(ctx, c.endpoint, req)
 	}
 	if req.Operation.Reads() && isRefusal(err, wire.CodeSendAlone) { // the value is too large for the key stream
@@ -109,7 +111,9 @@ func encodeRequests(header []byte, requests ...*kv.Request) (pieces [][]byte) {
 
 // readFrames reads the body of a call. It returns the content of the first frame, and the remaining
 // frames undecoded.
-func (s *replicaServer) readFrames(w http.ResponseWriter, req *http.Request, held *budget.Holder) (first, rest []byte, err error) {
+func (s *replicaServer) readFrames(
+	w http.ResponseWriter, req *http.Request, held *budget.Holder,
+) (first, rest []byte, err error) {
 	limit := kv.MaxBatchBytes(s.cfg.MaxValueBytes) + wire.MaxBatchOperations*requestOverhead
 	body, err := httpio.ReadValue(w, req, limit, held)
 	if err != nil {
@@ -140,7 +144,9 @@ const contentTypeFrames = "application/octet-stream"
 
 // executeKey decodes and executes the request. The request stops counting against the limiter
 // before the value is sent, because a slow client can make sending take arbitrarily long.
-func (s *replicaServer) executeKey(w http.ResponseWriter, httpReq *http.Request) (req kv.Request, reply kv.Reply, err error) {
+func (s *replicaServer) executeKey(
+	w http.ResponseWriter, httpReq *http.Request,
+) (req kv.Request, reply kv.Reply, err error) {
 	if err := s.limiter.Enter(); err != nil {
 		return req, reply, err
 	}

@@ -66,10 +66,20 @@ func withKeyLink(t *testing.T, test func(*testing.T, *keyLink)) {
 			t.Fatal(err)
 		}
 		l := &keyLink{memory: budget.New(4 << 20)}
-		calls := NewServer(ServerConfig{Routing: nodeClient{}, Manager: nodeClient{}, MaxValueBytes: 1 << 20, RequestTimeout: time.Minute, MaxRequests: 2, Budget: l.memory, Registerer: prometheus.NewRegistry()})
+		calls := NewServer(ServerConfig{
+			Routing:        nodeClient{},
+			Manager:        nodeClient{},
+			MaxValueBytes:  1 << 20,
+			RequestTimeout: time.Minute,
+			MaxRequests:    2,
+			Budget:         l.memory,
+			Registerer:     prometheus.NewRegistry(),
+		})
 		calls.Add(kv.Target{Replica: keyReplica{link: l}, Admin: adminClient{}})
 		l.server = calls
-		port := peer.Serve(listener, func() peer.Identity { return peer.Identity{Cluster: "c", Node: "n", Disk: "d"} }, nil, nil)
+		port := peer.Serve(listener, func() peer.Identity {
+			return peer.Identity{Cluster: "c", Node: "n", Disk: "d"}
+		}, nil, nil)
 		defer port.Close()
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if l.calls.Add(1) == 1 && l.once != nil {
@@ -80,7 +90,11 @@ func withKeyLink(t *testing.T, test func(*testing.T, *keyLink)) {
 		})}
 		go server.Serve(port.API())
 		defer server.Close()
-		client := NewClient(ClientConfig{Self: peer.Identity{Cluster: "c", Node: "router"}, Dial: network.Dial, Budget: l.memory})
+		client := NewClient(ClientConfig{
+			Self:   peer.Identity{Cluster: "c", Node: "router"},
+			Dial:   network.Dial,
+			Budget: l.memory,
+		})
 		defer client.Close()
 		l.Replica = client.Replica(0, "n", listener.Addr().String()).Replica
 		test(t, l)
@@ -117,7 +131,8 @@ func smallWrites() []*kv.Request {
 func TestAllSmallWritesShareOneCall(t *testing.T) {
 	withKeyLink(t, func(t *testing.T, l *keyLink) {
 		for _, req := range smallWrites() {
-			if reply, err := l.Execute(t.Context(), req); string(reply.Value) != fmt.Sprint(req.Step) || l.calls.Load() != 1 {
+			reply, err := l.Execute(t.Context(), req)
+			if string(reply.Value) != fmt.Sprint(req.Step) || l.calls.Load() != 1 {
 				t.Errorf("%s: %q, %v in call %d", req.Operation, reply.Value, err, l.calls.Load())
 			}
 			synctest.Wait()
@@ -137,7 +152,8 @@ func TestInvalidWritesDoNotReachTheReplica(t *testing.T) {
 		} {
 			req.Operation = cmp.Or(req.Operation, kv.Put)
 			_, ofBatch := l.ExecuteBatch(t.Context(), []*kv.Request{&req}, kv.BatchOptions{})
-			if outcomeOf(l.Execute(t.Context(), &req)) != wire.NotApplied || outcomeOf(kv.Reply{}, ofBatch) != wire.NotApplied {
+			if outcomeOf(l.Execute(t.Context(), &req)) != wire.NotApplied ||
+				outcomeOf(kv.Reply{}, ofBatch) != wire.NotApplied {
 				t.Errorf("write %d was not refused", i)
 			}
 		}
@@ -226,7 +242,8 @@ func TestStreamThatBreaksAtOnceDelaysNoWrite(t *testing.T) {
 			conn.Close()
 		}
 		began := time.Now()
-		if a, b := l.put(t.Context(), "k"), l.put(t.Context(), "k"); a != wire.NotApplied || b != wire.Applied || time.Since(began) > time.Second {
+		a, b := l.put(t.Context(), "k"), l.put(t.Context(), "k")
+		if a != wire.NotApplied || b != wire.Applied || time.Since(began) > time.Second {
 			t.Errorf("%s and %s after %v", a, b, time.Since(began))
 		}
 	})
@@ -254,7 +271,8 @@ func TestResultsOfABatchFailOneByOne(t *testing.T) {
 		l.once = func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write(batchHeader{}.encode())
 			for id, size := range []int64{1 << 20, 4 << 20, 1 << 20, 1 << 20} {
-				_, _ = w.Write(append(appendReply(nil, uint64(id), &kv.Reply{Outcome: wire.Applied, Size: size}, nil), make([]byte, size)...))
+				_, _ = w.Write(append(appendReply(nil, uint64(id), &kv.Reply{Outcome: wire.Applied, Size: size}, nil),
+					make([]byte, size)...))
 			}
 		}
 		// The second value does not fit into the budget, and the last two results are missing.
@@ -311,11 +329,16 @@ func TestSlowGetOfAStreamEndsInTimeAndDelaysNoOther(t *testing.T) {
 		}
 		slow, began := make(chan error, 1), time.Now()
 		go func() {
-			_, err := l.get(t.Context(), kv.Request{Key: []byte("slow"), Consistency: wire.Linearizable, AttemptTimeout: timeout})
+			_, err := l.get(t.Context(), kv.Request{
+				Key:            []byte("slow"),
+				Consistency:    wire.Linearizable,
+				AttemptTimeout: timeout,
+			})
 			slow <- err
 		}()
 		time.Sleep(timeout / 3)
-		if _, err := l.get(t.Context(), kv.Request{}); err != nil || l.put(t.Context(), "k") != wire.Applied || len(slow) > 0 {
+		_, err := l.get(t.Context(), kv.Request{})
+		if err != nil || l.put(t.Context(), "k") != wire.Applied || len(slow) > 0 {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 		if err := <-slow; !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != timeout {
@@ -348,7 +371,8 @@ func TestStreamTakesNoLargeValue(t *testing.T) {
 			_, _ = control.EnableFullDuplex(), control.Flush()
 			_, _ = (&frameReader{from: r.Body}).next()
 			const size = maxStreamedValueBytes + 1
-			_, _ = w.Write(append(appendReply(nil, 0, &kv.Reply{Outcome: wire.Applied, Size: size}, nil), make([]byte, size)...))
+			_, _ = w.Write(append(appendReply(nil, 0, &kv.Reply{Outcome: wire.Applied, Size: size}, nil),
+				make([]byte, size)...))
 			_ = control.Flush()
 		}
 		if _, err := l.get(t.Context(), kv.Request{}); !errors.Is(err, errMalformedFrame) {

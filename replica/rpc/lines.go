@@ -42,7 +42,12 @@ func (e endpoint) openLines(ctx context.Context, pool pool, path string, query a
 	if err := httpio.TakeMemory(s.held, lineStreamBytes); err != nil {
 		return nil, err
 	}
-	response, err := e.send(ctx, call{method: http.MethodPost, url: url.URL{Path: path}, body: [][]byte{body}, pool: pool})
+	response, err := e.send(ctx, call{
+		method: http.MethodPost,
+		url:    url.URL{Path: path},
+		body:   [][]byte{body},
+		pool:   pool,
+	})
 	if err == nil {
 		s.body, err = response.Body, e.refusalOf(response)
 	}
@@ -113,7 +118,8 @@ func (s *lineStream) longLine(piece []byte) (long []byte, err error) {
 }
 
 func errNoMemoryForLine() error {
-	return wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value from another node: try again later, or read this key in a request of its own")
+	return wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value from another node: "+
+		"try again later, or read this key in a request of its own")
 }
 
 func (s *lineStream) Close() {

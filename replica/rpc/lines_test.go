@@ -31,7 +31,8 @@ func FuzzLines(f *testing.F) {
 		}
 		queue := kv.NewWatchQueue(memory)
 		receiveUpdates(open(), queue)
-		if updates, _ := queue.Wait(nil, 0); updates[len(updates)-1].Err == nil || slices.Contains(updates, kv.WatchUpdate{}) {
+		updates, _ := queue.Wait(nil, 0)
+		if updates[len(updates)-1].Err == nil || slices.Contains(updates, kv.WatchUpdate{}) {
 			t.Errorf("updates: %+v", updates)
 		}
 	})

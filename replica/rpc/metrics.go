@@ -22,12 +22,16 @@ func newMetrics(registerer prometheus.Registerer, limiter *httpio.Limiter) *metr
 			Name: "kvorum_peer_operations_total", Help: "Requests from other nodes, by outcome.",
 		}, []string{"operation", "outcome", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "kvorum_peer_operation_seconds", Help: "Time from the first byte of a request of another node to its reply.",
+			Name:    "kvorum_peer_operation_seconds",
+			Help:    "Time from the first byte of a request of another node to its reply.",
 			Buckets: httpio.LatencyBuckets(),
 		}, []string{"operation"}),
 	}
 	all := []prometheus.Collector{m.operations, m.seconds,
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "kvorum_peer_requests_in_flight", Help: "Requests of other nodes in flight."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "kvorum_peer_requests_in_flight",
+			Help: "Requests of other nodes in flight.",
+		},
 			func() float64 { return float64(limiter.Requests()) })}
 	registerer.MustRegister(all...)
 	m.unregister = func() {

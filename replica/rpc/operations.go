@@ -18,7 +18,8 @@ type operationsReply struct {
 }
 
 func (c replicaClient) Operations(ctx context.Context, key string) ([]kv.OperationRecord, store.BucketSet, error) {
-	reply, err := callJSON[operationsReply](ctx, c.endpoint, http.MethodGet, pathOperations+"?key="+url.QueryEscape(key), nil)
+	reply, err := callJSON[operationsReply](ctx, c.endpoint, http.MethodGet,
+		pathOperations+"?key="+url.QueryEscape(key), nil)
 	if err != nil {
 		return nil, "", err
 	}

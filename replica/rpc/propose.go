@@ -51,7 +51,7 @@ func resultsFit(c *store.Command, results *store.TransactionResult) bool {
 	if c.Kind == store.CommandFinish {
 		return results != nil && len(results.Finished) == len(t.Keys)
 	}
-	return results == nil || t != nil && len(results.Then) <= len(t.Then) && len(results.Else) <= len(t.Else)
+	return results == nil || (t != nil && len(results.Then) <= len(t.Then) && len(results.Else) <= len(t.Else))
 }
 
 func (s *replicaServer) proposeRoutes() {

@@ -25,13 +25,18 @@ func FuzzDecodeProposal(f *testing.F) {
 		f.Add(entry[:len(entry)-crc32.Size])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := decodeProposal(binary.BigEndian.AppendUint32(slices.Clip(body), crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))))
+		c, err := decodeProposal(binary.BigEndian.AppendUint32(slices.Clip(body),
+			crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))))
 		if err != nil {
 			return
 		}
-		first := store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte}}
+		first := store.Command{
+			Kind:     store.CommandInit,
+			Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte},
+		}
 		_, err = store.New().Apply(1, 1, entryOf(first, c))
-		if err != nil || c.Kind != store.CommandDeletePrefix && (c.Kind < store.CommandTransact || c.Kind > store.CommandCommit) {
+		if err != nil ||
+			(c.Kind != store.CommandDeletePrefix && (c.Kind < store.CommandTransact || c.Kind > store.CommandCommit)) {
 			t.Errorf("%+v is accepted: %v", c, err)
 		}
 	})

@@ -22,7 +22,8 @@ const pathRecheck = "/v1/shard/recheck"
 
 func (s *replicaServer) rowRoutes() {
 	handleRows(s, pathScan, "rows", func(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
-		isKnown := query.Consistency == wire.Linearizable || query.Consistency == wire.Stale || query.Consistency == wire.Bounded && query.MaxStale > 0
+		isKnown := query.Consistency == wire.Linearizable || query.Consistency == wire.Stale ||
+			(query.Consistency == wire.Bounded && query.MaxStale > 0)
 		if query.Limit < 1 || !isKnown {
 			return nil, kv.ScanHeader{}, wire.Invalid("a scan needs a limit above zero and a valid consistency")
 		}
@@ -51,7 +52,9 @@ func (c replicaClient) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.
 }
 
 // handleRows adds a route with a JSON body whose reply is a header and rows.
-func handleRows[Query, Header any](s *replicaServer, path, operation string, open func(context.Context, Query) (kv.Rows, Header, error)) {
+func handleRows[Query, Header any](
+	s *replicaServer, path, operation string, open func(context.Context, Query) (kv.Rows, Header, error),
+) {
 	s.handle(http.MethodPost, path, operation, func(w http.ResponseWriter, req *http.Request) error {
 		var query Query
 		if err := httpio.ReadJSON(w, req, s.cfg.Budget, &query); err != nil {
@@ -77,7 +80,9 @@ func handleRows[Query, Header any](s *replicaServer, path, operation string, ope
 }
 
 // openRows is the client end of handleRows.
-func openRows[Header any](ctx context.Context, to endpoint, path string, query any) (_ kv.Rows, header Header, err error) {
+func openRows[Header any](
+	ctx context.Context, to endpoint, path string, query any,
+) (_ kv.Rows, header Header, err error) {
 	stream, err := to.openLines(ctx, poolOfRows, path, query)
 	if err != nil {
 		return nil, header, err

@@ -126,7 +126,8 @@ func newReplicaServer(local kv.Target, cfg ServerConfig) *replicaServer {
 		replica: local.Replica, admin: local.Admin, shard: local.Shard,
 		cfg: cfg, limiter: httpio.NewLimiter(cfg.MaxRequests), mux: newMux(),
 	}
-	s.metrics = newMetrics(prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(s.shard)}, cfg.Registerer), s.limiter)
+	s.metrics = newMetrics(prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(s.shard)},
+		cfg.Registerer), s.limiter)
 	s.keyRoutes() // register the busiest routes first, because mux tries the routes in order
 	s.adminRoutes()
 	s.proposeRoutes()
@@ -194,5 +195,7 @@ func handlePost[In, Out any](s *replicaServer, path, operation string, do func(c
 
 // handleChange is handlePost for a call that has no result.
 func handleChange[In any](s *replicaServer, path, operation string, do func(context.Context, In) error) {
-	handlePost(s, path, operation, func(ctx context.Context, in In) (struct{}, error) { return struct{}{}, do(ctx, in) })
+	handlePost(s, path, operation, func(ctx context.Context, in In) (struct{}, error) {
+		return struct{}{}, do(ctx, in)
+	})
 }

@@ -191,7 +191,8 @@ func (s *keyStream) receive(results *bufio.Reader) error {
 		if err := replies.decode(); err != nil {
 			return err
 		}
-		if f := &replies.last; !f.isValid(s.isRead(f.id)) || f.refusal == nil && f.reply.Size > maxStreamedValueBytes {
+		f := &replies.last
+		if !f.isValid(s.isRead(f.id)) || (f.refusal == nil && f.reply.Size > maxStreamedValueBytes) {
 			return errMalformedFrame
 		}
 		result, err := replies.result()

@@ -84,7 +84,7 @@ func (h *heldStreams) write(own store.Revision, timeout time.Duration, want wire
 		ctx, cancel := context.WithTimeout(h.t.Context(), timeout)
 		defer cancel()
 		got, err := h.execute(ctx, endpoint{}, &kv.Request{Operation: kv.Put, Revision: own, Value: make([]byte, 5000)})
-		if outcomeOf(got, err) != want || want == wire.Applied && (err != nil || got.Revision != own) {
+		if outcomeOf(got, err) != want || (want == wire.Applied && (err != nil || got.Revision != own)) {
 			h.t.Errorf("write %d got %+v, %v; want %s", own, got, err, want)
 		}
 	})

@@ -54,7 +54,8 @@ func (s *replicaServer) serveStream(w http.ResponseWriter, req *http.Request) {
 	for extended := (time.Time{}); ; {
 		if time.Since(extended) > time.Second {
 			extended = time.Now()
-			_ = stream.control.SetReadDeadline(extended.Add(2*streamIdle + s.cfg.RequestTimeout)) // without this, the HTTP server's read deadline would end the stream
+			// without this, the HTTP server's read deadline would end the stream
+			_ = stream.control.SetReadDeadline(extended.Add(2*streamIdle + s.cfg.RequestTimeout))
 		}
 		content, err := frames.next()
 		if err != nil {
@@ -72,8 +73,11 @@ func (s *servedStream) start(ctx context.Context, content []byte, pending chan<-
 	case err != nil:
 	case w.request.Operation == kv.Head:
 		err = wire.Invalid("the key stream takes no HEAD")
-	case s.server.isRemoved.Load(): // otherwise a removed replica would keep answering stale reads for as long as the stream lasts
-		err = wire.Errorf(wire.CodeDraining, "the replica of shard %d was removed from this node: ask another node", s.server.shard)
+	case s.server.isRemoved.Load():
+		// otherwise a removed replica would keep answering stale reads for as long as the stream
+		// lasts
+		err = wire.Errorf(wire.CodeDraining, "the replica of shard %d was removed from this node: ask another node",
+			s.server.shard)
 	}
 	if err != nil {
 		s.refuse(w, err)

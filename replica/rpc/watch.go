@@ -35,7 +35,9 @@ func (s *replicaServer) serveWatch(w http.ResponseWriter, req *http.Request) {
 
 // beginWatch starts a watch. A watch counts against the limit of requests in flight only during
 // this call.
-func (s *replicaServer) beginWatch(w http.ResponseWriter, req *http.Request, held *budget.Holder, queue *kv.WatchQueue) (kv.Subscription, error) {
+func (s *replicaServer) beginWatch(
+	w http.ResponseWriter, req *http.Request, held *budget.Holder, queue *kv.WatchQueue,
+) (kv.Subscription, error) {
 	if err := s.limiter.Enter(); err != nil {
 		return nil, err
 	}

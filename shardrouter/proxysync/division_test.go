@@ -12,7 +12,18 @@ import (
 // It looks up each bucket as haproxy.cfg does.
 func TestRowsOfADividedSlot(t *testing.T) {
 	table := tableAt(7, "n1")
-	table.Divisions = []wire.Division{{Slots: []int{101}, Parts: []wire.Part{{Shard: 1}, {FirstBucket: 93, Shard: 4}, {FirstBucket: 94, Shard: 1}, {FirstBucket: 128, Shard: 5}, {FirstBucket: 255, Shard: 6}}}}
+	table.Divisions = []wire.Division{
+		{
+			Slots: []int{101},
+			Parts: []wire.Part{
+				{Shard: 1},
+				{FirstBucket: 93, Shard: 4},
+				{FirstBucket: 94, Shard: 1},
+				{FirstBucket: 128, Shard: 5},
+				{FirstBucket: 255, Shard: 6},
+			},
+		},
+	}
 	values := map[string]string{}
 	for _, row := range rows(table, "", nil, nil) {
 		key, value, _ := strings.Cut(row, " ")

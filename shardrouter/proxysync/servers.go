@@ -45,7 +45,8 @@ const (
 
 // look reads the servers and the slot map.
 func (s Socket) look(ctx context.Context, mapName string) (state, error) {
-	reply, err := s.Run(ctx, "show servers state "+readBackend+";show servers state "+writeBackend+";show map "+mapName, "")
+	reply, err := s.Run(ctx,
+		"show servers state "+readBackend+";show servers state "+writeBackend+";show map "+mapName, "")
 	if err != nil {
 		return state{}, err
 	}
@@ -63,13 +64,19 @@ func (s Socket) look(ctx context.Context, mapName string) (state, error) {
 		}
 		admin, _ := strconv.ParseUint(fields[6], 10, 32)
 		address, _ := netip.ParseAddrPort(net.JoinHostPort(fields[4], fields[18]))
-		st.backends[fields[1]][fields[3]] = server{address: address, off: admin&forcedMaintenance != 0, draining: admin&forcedDrain != 0}
+		st.backends[fields[1]][fields[3]] = server{
+			address:  address,
+			off:      admin&forcedMaintenance != 0,
+			draining: admin&forcedDrain != 0,
+		}
 		if fields[1] == writeBackend {
 			st.names = append(st.names, fields[3])
 		}
 	}
 	if len(st.names) == 0 {
-		return state{}, fmt.Errorf("HAProxy has no servers in its backend %s: does it run our configuration? It says %q", writeBackend, firstLine(strings.TrimSpace(reply)))
+		return state{}, fmt.Errorf(
+			"HAProxy has no servers in its backend %s: does it run our configuration? It says %q",
+			writeBackend, firstLine(strings.TrimSpace(reply)))
 	}
 	return st, nil
 }
@@ -92,7 +99,8 @@ func (st state) assign(addresses []netip.AddrPort) (serverOf map[netip.AddrPort]
 	take(func(s server, address netip.AddrPort) bool { return !s.off && s.address == address })
 	take(func(s server, _ netip.AddrPort) bool { return s.off })
 	if len(serverOf) < len(addresses) {
-		err = fmt.Errorf("HAProxy has %d servers, too few for %d nodes: raise the number after server-template", len(st.names), len(addresses))
+		err = fmt.Errorf("HAProxy has %d servers, too few for %d nodes: raise the number after server-template",
+			len(st.names), len(addresses))
 	}
 	return serverOf, err
 }
@@ -105,7 +113,8 @@ func (st state) fill(wanted map[string]netip.AddrPort) (commands []string) {
 		for _, backend := range backends() {
 			if has := st.backends[backend][name]; used && (has.address != address || has.off || has.draining) {
 				set := "set server " + backend + "/" + name
-				commands = append(commands, fmt.Sprintf("%s addr %s port %d;%s state ready;%s health down", set, address.Addr(), address.Port(), set, set))
+				commands = append(commands, fmt.Sprintf("%s addr %s port %d;%s state ready;%s health down",
+					set, address.Addr(), address.Port(), set, set))
 			}
 		}
 	}

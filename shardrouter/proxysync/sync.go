@@ -62,7 +62,13 @@ func New(cfg Config, dir Directory, elections Leaders) *Sync {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Sync{cfg: cfg, dir: dir, elections: elections, metrics: newMetrics(cfg.Registerer), leaders: map[wire.Shard]string{}}
+	return &Sync{
+		cfg:       cfg,
+		dir:       dir,
+		elections: elections,
+		metrics:   newMetrics(cfg.Registerer),
+		leaders:   map[wire.Shard]string{},
+	}
 }
 
 // Run follows the cluster until ctx ends, and then waits for its goroutines. HAProxy may be
@@ -104,7 +110,8 @@ func (s *Sync) lead(ctx context.Context, l shardrouter.Leader) {
 	}
 	if err == nil {
 		s.metrics.pushes.Inc()
-		s.cfg.Logger.Info("told HAProxy about a new leader", "shard", l.Shard, "leader", l.Node, "term", l.Term, "took", time.Since(start))
+		s.cfg.Logger.Info("told HAProxy about a new leader",
+			"shard", l.Shard, "leader", l.Node, "term", l.Term, "took", time.Since(start))
 	}
 	s.note(ctx, err)
 }
@@ -220,10 +227,22 @@ type metrics struct {
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
 	m := &metrics{
-		swaps:    prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_map_swaps_total", Help: "Times that HAProxy's slot map was replaced."}),
-		pushes:   prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_leader_pushes_total", Help: "Times that HAProxy was told who leads a shard."}),
-		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_haproxy_failures_total", Help: "Times that reading or updating the state of HAProxy failed."}),
-		inStep:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "kvorum_haproxy_in_step", Help: "1 if HAProxy had the cluster's slot map and leaders when last looked at."}),
+		swaps: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "kvorum_haproxy_map_swaps_total",
+			Help: "Times that HAProxy's slot map was replaced.",
+		}),
+		pushes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "kvorum_haproxy_leader_pushes_total",
+			Help: "Times that HAProxy was told who leads a shard.",
+		}),
+		failures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "kvorum_haproxy_failures_total",
+			Help: "Times that reading or updating the state of HAProxy failed.",
+		}),
+		inStep: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "kvorum_haproxy_in_step",
+			Help: "1 if HAProxy had the cluster's slot map and leaders when last looked at.",
+		}),
 	}
 	if registerer != nil {
 		registerer.MustRegister(m.swaps, m.pushes, m.failures, m.inStep)

@@ -60,7 +60,10 @@ func startFake(t *testing.T) (*fakeHAProxy, Socket) {
 			f.serve(conn)
 		}
 	})
-	t.Cleanup(func() { l.Close(); f.done.Wait() })
+	t.Cleanup(func() {
+		l.Close()
+		f.done.Wait()
+	})
 	return f, Socket(path)
 }
 
@@ -95,7 +98,11 @@ func (f *fakeHAProxy) restart() {
 	f.servers, f.rows = map[string]*fakeServer{}, nil
 	for i := range fakeServers {
 		for _, backend := range backends() {
-			f.servers[fmt.Sprintf("%s/server%d", backend, i+1)] = &fakeServer{address: "0.0.0.0", port: "1", state: "maint"}
+			f.servers[fmt.Sprintf("%s/server%d", backend, i+1)] = &fakeServer{
+				address: "0.0.0.0",
+				port:    "1",
+				state:   "maint",
+			}
 		}
 	}
 }
@@ -110,7 +117,8 @@ func (f *fakeHAProxy) answer(command string, payload []string) string {
 	case strings.HasPrefix(command, "show servers state "):
 		return f.states(words[3])
 	case command == "show map":
-		return fmt.Sprintf("# id (file) description\n-1 (%s) pattern loaded from file '%s' used by map", fakeMap, fakeMap)
+		return fmt.Sprintf("# id (file) description\n-1 (%s) pattern loaded from file '%s' used by map",
+			fakeMap, fakeMap)
 	case command == "show map "+fakeMap:
 		var b strings.Builder
 		for i, row := range f.rows {
@@ -157,7 +165,8 @@ func (f *fakeHAProxy) states(backend string) string {
 		name := fmt.Sprintf("server%d", i+1)
 		s := f.servers[backend+"/"+name]
 		admin := map[string]int{"maint": 5, "drain": 12, "ready": 4}[s.state]
-		lines = append(lines, fmt.Sprintf("5 %s %d %s %s 0 %d 1 1 8 1 0 0 14 0 0 0 - %s - 0 0 - - 0", backend, i+1, name, s.address, admin, s.port))
+		lines = append(lines, fmt.Sprintf("5 %s %d %s %s 0 %d 1 1 8 1 0 0 14 0 0 0 - %s - 0 0 - - 0",
+			backend, i+1, name, s.address, admin, s.port))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -214,13 +223,21 @@ func (c *fakeCluster) Watch(ctx context.Context, tell func(shardrouter.Leader)) 
 
 // tableAt is a table of two shards, with replicas at the given nodes: "n1" is 10.0.0.1:8080.
 func tableAt(epoch uint64, nodes ...string) wire.Table {
-	table := wire.Table{Epoch: epoch, Version: epoch, Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{}}
+	table := wire.Table{
+		Epoch:   epoch,
+		Version: epoch,
+		Slots:   make([]wire.Shard, 256),
+		Shards:  map[wire.Shard][]wire.Member{},
+	}
 	for slot := range table.Slots {
 		table.Slots[slot] = wire.Shard(slot) % 2
 	}
 	for shard := range wire.Shard(2) {
 		for _, node := range nodes {
-			table.Shards[shard] = append(table.Shards[shard], wire.Member{ID: node, APIAddress: "10.0.0." + node[1:] + ":8080"})
+			table.Shards[shard] = append(table.Shards[shard], wire.Member{
+				ID:         node,
+				APIAddress: "10.0.0." + node[1:] + ":8080",
+			})
 		}
 	}
 	return table
@@ -271,7 +288,11 @@ type running struct {
 func startSync(t *testing.T, table wire.Table) running {
 	t.Helper()
 	f, socket := startFake(t)
-	r := running{f, &fakeCluster{table: table, news: make(chan struct{}), tell: make(chan shardrouter.Leader)}, prometheus.NewRegistry()}
+	r := running{
+		f,
+		&fakeCluster{table: table, news: make(chan struct{}), tell: make(chan shardrouter.Leader)},
+		prometheus.NewRegistry(),
+	}
 	s := New(Config{Socket: socket, Every: 5 * time.Millisecond, Registerer: r.registry}, r.cluster, r.cluster)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -341,11 +362,13 @@ func TestNodesComeAndGo(t *testing.T) {
 	r := startSync(t, tableAt(1, "n2", "n3"))
 	r.wait(t, "two nodes", r.nodes, "server1 10.0.0.2:8080 ready", "server2 10.0.0.3:8080 ready")
 	r.cluster.change(tableAt(2, "n1", "n2", "n3"))
-	r.wait(t, "a third node", r.nodes, "server1 10.0.0.2:8080 ready", "server2 10.0.0.3:8080 ready", "server3 10.0.0.1:8080 ready")
+	r.wait(t, "a third node", r.nodes, "server1 10.0.0.2:8080 ready", "server2 10.0.0.3:8080 ready",
+		"server3 10.0.0.1:8080 ready")
 	r.cluster.change(tableAt(3, "n1", "n3"))
 	r.wait(t, "a node to leave", r.nodes, "server2 10.0.0.3:8080 ready", "server3 10.0.0.1:8080 ready")
 	r.cluster.change(tableAt(4, "n1", "n3", "n4"))
-	r.wait(t, "another node", r.nodes, "server1 10.0.0.4:8080 ready", "server2 10.0.0.3:8080 ready", "server3 10.0.0.1:8080 ready")
+	r.wait(t, "another node", r.nodes, "server1 10.0.0.4:8080 ready", "server2 10.0.0.3:8080 ready",
+		"server3 10.0.0.1:8080 ready")
 	r.mu.Lock()
 	for name, s := range r.servers {
 		if s.state == "ready" && s.health != "down" {
@@ -357,7 +380,8 @@ func TestNodesComeAndGo(t *testing.T) {
 	again.Shards[1][0].ID = "n1~2" // another replica on the same node
 	r.cluster.change(again)
 	r.wait(t, "a replica with an id of its own", func() []string { return r.shardRows()[4:5] }, "s1/0 server3")
-	r.wait(t, "no further server", r.nodes, "server1 10.0.0.4:8080 ready", "server2 10.0.0.3:8080 ready", "server3 10.0.0.1:8080 ready")
+	r.wait(t, "no further server", r.nodes, "server1 10.0.0.4:8080 ready", "server2 10.0.0.3:8080 ready",
+		"server3 10.0.0.1:8080 ready")
 	r.cluster.change(tableAt(6, "n1", "n2", "n3", "n4", "n5"))
 	eventually(t, "the metric to say that a node has no server", func() bool { return inStep(t, r.registry) == 0 })
 	if nodes := r.nodes(); len(nodes) != fakeServers {
@@ -367,9 +391,19 @@ func TestNodesComeAndGo(t *testing.T) {
 
 func TestServerIsDrainedBeforeItGoes(t *testing.T) {
 	address := netip.MustParseAddrPort("10.0.0.1:8080")
-	servers := map[string]server{"server1": {address: address}, "server2": {address: address, draining: true}, "server3": {off: true}}
-	st := state{names: []string{"server1", "server2", "server3"}, backends: map[string]map[string]server{readBackend: servers, writeBackend: servers}}
-	want := []string{"set server reads/server1 state drain", "set server writes/server1 state drain", "set server reads/server2 state maint", "set server writes/server2 state maint"}
+	servers := map[string]server{
+		"server1": {address: address},
+		"server2": {address: address, draining: true},
+		"server3": {off: true},
+	}
+	st := state{
+		names:    []string{"server1", "server2", "server3"},
+		backends: map[string]map[string]server{readBackend: servers, writeBackend: servers},
+	}
+	want := []string{
+		"set server reads/server1 state drain", "set server writes/server1 state drain",
+		"set server reads/server2 state maint", "set server writes/server2 state maint",
+	}
 	if got := st.empty(nil); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -385,7 +419,12 @@ func TestNoHAProxy(t *testing.T) {
 }
 
 func TestRefusedCommandIsAnError(t *testing.T) {
-	for refuse, want := range map[string]string{"show map": "no map", "show servers": "no servers", "prepare": "refused", "addr": "did not carry out"} {
+	for refuse, want := range map[string]string{
+		"show map":     "no map",
+		"show servers": "no servers",
+		"prepare":      "refused",
+		"addr":         "did not carry out",
+	} {
 		f, socket := startFake(t)
 		f.refuse = refuse
 		s := New(Config{Socket: socket}, nil, nil)

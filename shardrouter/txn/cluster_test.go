@@ -45,8 +45,22 @@ func run(t *testing.T, name string, test func(*testing.T, *cluster)) {
 				c.routing.Table.Slots = append(c.routing.Table.Slots, slot%3)
 			}
 			for i := range c.shards {
-				c.shards[i] = &shard{number: i, hook: &c.hook, machine: store.New(), started: time.Now().Add(-time.Second)}
-				c.shards[i].apply(store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", Shard: wire.Shard(i), ShardCount: 3, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}})
+				c.shards[i] = &shard{
+					number:  i,
+					hook:    &c.hook,
+					machine: store.New(),
+					started: time.Now().Add(-time.Second),
+				}
+				c.shards[i].apply(store.Command{
+					Kind: store.CommandInit,
+					Identity: &store.Identity{
+						Cluster:          "test",
+						Shard:            wire.Shard(i),
+						ShardCount:       3,
+						SlotFunction:     store.LastByte,
+						IdempotencyBytes: 1 << 20,
+					},
+				})
 			}
 			c.coordinator = New(c, c, 10*time.Second, time.Second)
 			test(t, c)
@@ -94,7 +108,8 @@ func (c *cluster) learnDeadlines() { c.transact("", all(kv.Put, "x0", "x1")) }
 // end does what a repair does with a transaction over k0 and k1.
 func (c *cluster) end(id store.TransactionID) {
 	primary, of := []byte("k0"), store.Transaction{ID: id, Decision: store.Abort}
-	if c.shards[0].apply(store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &of}).Code == store.ExecutedThen {
+	if c.shards[0].apply(
+		store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &of}).Code == store.ExecutedThen {
 		of.Decision = store.ExecuteThen
 	}
 	for i, s := range c.shards[:2] {
@@ -158,7 +173,10 @@ func (s *shard) wallClock() uint64 { return uint64(time.Now().Add(s.clockAhead).
 func (s *shard) apply(c store.Command) store.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	entry := store.Entry{Stopwatch: store.Reading{Term: 1, Elapsed: uint64(s.Age(0).Milliseconds())}, Commands: []store.Command{c}}
+	entry := store.Entry{
+		Stopwatch: store.Reading{Term: 1, Elapsed: uint64(s.Age(0).Milliseconds())},
+		Commands:  []store.Command{c},
+	}
 	entry.Time = s.wallClock()
 	results, err := s.machine.Apply(s.View().Index()+1, 1, store.AppendEntry(nil, entry))
 	if err != nil {

@@ -22,7 +22,11 @@ func TestCommitGivesTheResultsOfOtherTransactions(t *testing.T) {
 	falseAt := func(key string) kv.Transaction { // and true at all other keys
 		txn := all(kv.Delete, "k0", "k1")
 		txn.Else = append(all(kv.Get, "k0").Then, all(kv.Increment, "k1").Then...)
-		txn.Compare = []store.Comparison{{Kind: store.IsPresent, Key: []byte("k0")}, {Kind: store.IsAbsent, Key: []byte(key)}, {Kind: store.IsAbsent, Key: []byte("k2")}}
+		txn.Compare = []store.Comparison{
+			{Kind: store.IsPresent, Key: []byte("k0")},
+			{Kind: store.IsAbsent, Key: []byte(key)},
+			{Kind: store.IsAbsent, Key: []byte("k2")},
+		}
 		return txn
 	}
 	run(t, "in order", func(t *testing.T, c *cluster) {
@@ -35,7 +39,10 @@ func TestCommitGivesTheResultsOfOtherTransactions(t *testing.T) {
 		}{
 			{"then", incrementBoth(), "i", "1@2 1@2", true},
 			{"repeated", incrementBoth(), "i", "replayed", false},
-			{"another one under the same key", all(kv.Delete, "k0", "k1"), "i", string(wire.CodeIdempotencyMismatch), false},
+			{
+				"another one under the same key", all(kv.Delete, "k0", "k1"), "i",
+				string(wire.CodeIdempotencyMismatch), false,
+			},
 			{"false at the primary", falseAt("k0"), "", "1@2 2@3", true},
 			{"false elsewhere", falseAt("k1"), "", "1@2 3@4", true},
 			{"no number at the primary", all(kv.Increment, "x0", "k1"), "j", string(wire.CodeNotANumber), false},
@@ -43,7 +50,10 @@ func TestCommitGivesTheResultsOfOtherTransactions(t *testing.T) {
 			{"a refusal is not stored", incrementBoth(), "j", "2@3 4@5", true},
 		} {
 			isOneEntry := true
-			c.once(store.CommandPrepare, 0, before, func(store.TransactionID) error { isOneEntry = false; return nil })
+			c.once(store.CommandPrepare, 0, before, func(store.TransactionID) error {
+				isOneEntry = false
+				return nil
+			})
 			if got := c.transact(test.idempotencyKey, test.txn); got != test.want || isOneEntry != test.isOneEntry {
 				t.Errorf("%s: %s, want %s; in one entry: %t", test.name, got, test.want, isOneEntry)
 			}
@@ -55,7 +65,10 @@ func TestCommitGivesTheResultsOfOtherTransactions(t *testing.T) {
 func TestComparisonsOfAllShardsCount(t *testing.T) {
 	run(t, "two phases", func(t *testing.T, c *cluster) {
 		txn := incrementBoth()
-		txn.Compare = []store.Comparison{{Kind: store.IsAbsent, Key: []byte("k0")}, {Kind: store.IsPresent, Key: []byte("k1")}}
+		txn.Compare = []store.Comparison{
+			{Kind: store.IsAbsent, Key: []byte("k0")},
+			{Kind: store.IsPresent, Key: []byte("k1")},
+		}
 		equal(t, c.transact("", txn), "")
 		c.wantValue(t, "", "k0", "k1")
 	})
@@ -70,7 +83,8 @@ func TestCommitCountsTheComparisonsOfAllShards(t *testing.T) {
 			p.applied.Result.Transaction = &store.TransactionResult{Holds: holds[i]}
 		}
 		if commit, isPossible := commitOf(new(participant), others, 1); !isPossible || commit.Decision != want {
-			t.Errorf("the comparisons of two other shards are %v: decision %d (%t), want %d", holds, commit.Decision, isPossible, want)
+			t.Errorf("the comparisons of two other shards are %v: decision %d (%t), want %d",
+				holds, commit.Decision, isPossible, want)
 		}
 	}
 }
@@ -78,7 +92,11 @@ func TestCommitCountsTheComparisonsOfAllShards(t *testing.T) {
 func TestCommitCountsTheReadsOfAllShards(t *testing.T) {
 	run(t, "one byte too many", func(t *testing.T, c *cluster) {
 		c.learnDeadlines()
-		c.shards[0].apply(store.Command{Kind: store.CommandPut, Key: []byte("k0"), Value: make([]byte, store.MaxTransactionReads)})
+		c.shards[0].apply(store.Command{
+			Kind:  store.CommandPut,
+			Key:   []byte("k0"),
+			Value: make([]byte, store.MaxTransactionReads),
+		})
 		equal(t, fmt.Sprintf("%.40s", c.transact("", all(kv.Get, "k0", "x1"))), wire.CodeValueTooLarge)
 	})
 }
@@ -86,7 +104,10 @@ func TestCommitCountsTheReadsOfAllShards(t *testing.T) {
 // Others abort a transaction before its coordinator has sent the commit. The coordinator must begin
 // again, also if the primary shard has forgotten the abort since.
 func TestLateCommitIsRefused(t *testing.T) {
-	for name, late := range map[string]time.Duration{"the abort is known": 0, "the abort is forgotten": 10 * time.Minute} {
+	for name, late := range map[string]time.Duration{
+		"the abort is known":     0,
+		"the abort is forgotten": 10 * time.Minute,
+	} {
 		run(t, name, func(t *testing.T, c *cluster) {
 			c.learnDeadlines()
 			c.once(store.CommandPrepare, 1, after, func(id store.TransactionID) error {
@@ -105,7 +126,8 @@ func TestLateCommitIsRefused(t *testing.T) {
 func TestCommitWithoutReplyIsUnknown(t *testing.T) {
 	for want, isRequestLost := range map[string]bool{"": true, "1": false} {
 		for _, idempotencyKey := range []string{"", "i"} {
-			run(t, fmt.Sprintf("request lost: %t, key %q", isRequestLost, idempotencyKey), func(t *testing.T, c *cluster) {
+			run(t, fmt.Sprintf("request lost: %t, key %q",
+				isRequestLost, idempotencyKey), func(t *testing.T, c *cluster) {
 				c.learnDeadlines()
 				c.once(store.CommandCommit, 0, isRequestLost, lose)
 				equal(t, c.transact(idempotencyKey, all(kv.Increment, "k0", "k1", "k2")), wire.CodeUnknownOutcome)
@@ -180,10 +202,16 @@ func TestDecisionIsKeptWhileKeysAreLocked(t *testing.T) {
 
 // Later attempts lock the shards in the order of their numbers, and may never reach the primary.
 func TestRepeatedTransactionIsRecognizedDespiteLocks(t *testing.T) {
-	for name, txn := range map[string]kv.Transaction{"two shards": all(kv.Increment, "k1", "k0"), "one shard": all(kv.Increment, "k0")} {
+	for name, txn := range map[string]kv.Transaction{
+		"two shards": all(kv.Increment, "k1", "k0"),
+		"one shard":  all(kv.Increment, "k0"),
+	} {
 		run(t, name, func(t *testing.T, c *cluster) {
 			c.transact("i", txn)
-			other := store.Transaction{ID: store.TransactionID{7}, Then: []store.Command{{Kind: store.CommandGet, Key: []byte("k0")}}}
+			other := store.Transaction{
+				ID:   store.TransactionID{7},
+				Then: []store.Command{{Kind: store.CommandGet, Key: []byte("k0")}},
+			}
 			c.shards[0].apply(store.Command{Kind: store.CommandPrepare, Key: []byte("x1"), Transaction: &other})
 			equal(t, c.transact("i", txn), "replayed")
 		})

@@ -15,18 +15,22 @@ import (
 // shards lock their keys, and then the primary shard commits in a single step. A refused commit has
 // changed nothing. Unless the refusal ends the attempt, the primary shard then locks its keys too,
 // and the attempt continues as an ordinary two-phase commit.
-func (t *transaction) commitLastAgent(ctx context.Context, participants []*participant, deadline uint64) (kv.TransactionReply, error) {
+func (t *transaction) commitLastAgent(
+	ctx context.Context, participants []*participant, deadline uint64,
+) (kv.TransactionReply, error) {
 	primary, others := participants[0], participants[1:]
 	t.lockAtOnce(ctx, others)
 	// With an idempotency key, this request may repeat a transaction that was already executed. If
 	// keys are locked, only a prepare at the primary shard can find that out, so a conflict must
 	// not end the attempt early.
 	mayBeRepeated := t.request.IdempotencyKey != ""
-	if !mayBeRepeated && slices.ContainsFunc(others, func(p *participant) bool { return p.applied.Result.Code == store.Locked }) {
+	if !mayBeRepeated &&
+		slices.ContainsFunc(others, func(p *participant) bool { return p.applied.Result.Code == store.Locked }) {
 		return t.decideAndFinish(ctx, participants, others)
 	}
 	if commit, isPossible := commitOf(primary, others, deadline); isPossible {
-		primary.applied, primary.err = t.steps.propose(ctx, primary.shard, t.command(store.CommandCommit, commit), kv.FailAtLocks)
+		primary.applied, primary.err = t.steps.propose(ctx, primary.shard, t.command(store.CommandCommit, commit),
+			kv.FailAtLocks)
 		switch result := primary.applied.Result; {
 		case result.Code.Applied() && result.Transaction != nil:
 			primary.hasCommitted = true
@@ -44,13 +48,16 @@ func (t *transaction) commitLastAgent(ctx context.Context, participants []*parti
 // endsAttempt reports whether a refused commit ends the attempt, rather than falling back to two
 // phases. Aborted must end it, because the other shards may already have released their locks.
 func (p *participant) endsAttempt(mayBeRepeated bool) bool {
-	return p.err != nil || p.applied.Result.Code == store.Aborted || p.applied.Result.Code == store.Locked && !mayBeRepeated
+	return p.err != nil || p.applied.Result.Code == store.Aborted ||
+		(p.applied.Result.Code == store.Locked && !mayBeRepeated)
 }
 
 // commitOf builds the CommandCommit fields for the primary shard. A commit is possible only if all
 // other shards have locked their keys, could execute both Then and Else, and together stay within
 // the limit on reads.
-func commitOf(primary *participant, others []*participant, deadline uint64) (commit store.Transaction, isPossible bool) {
+func commitOf(
+	primary *participant, others []*participant, deadline uint64,
+) (commit store.Transaction, isPossible bool) {
 	commit = primary.Transaction
 	commit.Decision, commit.Deadline = store.ExecuteThen, deadline
 	read := 0

@@ -20,7 +20,9 @@ type steps struct {
 }
 
 // propose has the leader of a shard apply one command.
-func (s *steps) propose(ctx context.Context, shard wire.Shard, c store.Command, locks kv.LockPolicy) (applied kv.Applied, err error) {
+func (s *steps) propose(
+	ctx context.Context, shard wire.Shard, c store.Command, locks kv.LockPolicy,
+) (applied kv.Applied, err error) {
 	err = s.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		applied, err = to.Replica.Propose(ctx, c, locks)
 		return err
@@ -47,8 +49,14 @@ func (s *steps) proposeAtPrimary(ctx context.Context, c store.Command) (applied 
 // isForgotten is true if the primary shard knows nothing about the transaction, because it never
 // prepared there or has already ended. The decision is then Abort, which is correct for any lock
 // that still exists or arrives late.
-func (s *steps) resolve(ctx context.Context, id store.TransactionID, primary []byte) (d store.Decision, isForgotten bool, err error) {
-	applied, err := s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &store.Transaction{ID: id, Decision: store.Abort}})
+func (s *steps) resolve(
+	ctx context.Context, id store.TransactionID, primary []byte,
+) (d store.Decision, isForgotten bool, err error) {
+	applied, err := s.proposeAtPrimary(ctx, store.Command{
+		Kind:        store.CommandDecide,
+		Key:         primary,
+		Transaction: &store.Transaction{ID: id, Decision: store.Abort},
+	})
 	if err != nil {
 		return 0, false, err
 	}
@@ -66,7 +74,9 @@ type finishedKeys map[string]store.OperationResult
 
 // finish executes the decision for the given keys, and unlocks them. If a shard splits meanwhile,
 // it continues with the remaining keys. Repeating it is harmless.
-func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Decision, keys [][]byte) (finishedKeys, error) {
+func (s *steps) finish(
+	ctx context.Context, id store.TransactionID, d store.Decision, keys [][]byte,
+) (finishedKeys, error) {
 	done := finishedKeys{}
 	err := s.shards.FollowMoves(ctx, func() error {
 		shards, byShard, err := done.left(s.dir.Routing(), keys)
@@ -75,7 +85,11 @@ func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Deci
 		}
 		applied := make([]kv.Applied, len(shards))
 		err = await.All(shards, func(i int, shard wire.Shard) (err error) {
-			c := store.Command{Kind: store.CommandFinish, Key: keys[0], Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shard]}}
+			c := store.Command{
+				Kind:        store.CommandFinish,
+				Key:         keys[0],
+				Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shard]},
+			}
 			applied[i], err = s.propose(ctx, shard, c, kv.FailAtLocks)
 			return err
 		})
@@ -90,7 +104,9 @@ func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Deci
 }
 
 // left groups the keys that are not finished by their shards.
-func (f finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []wire.Shard, byShard map[wire.Shard][][]byte, err error) {
+func (f finishedKeys) left(
+	routing *kv.Routing, keys [][]byte,
+) (shards []wire.Shard, byShard map[wire.Shard][][]byte, err error) {
 	byShard = map[wire.Shard][][]byte{}
 	for _, key := range keys {
 		if _, isFinished := f[string(key)]; isFinished {
@@ -117,5 +133,9 @@ func (f finishedKeys) add(keys [][]byte, applied kv.Applied) {
 // forget removes a decision. Errors are ignored, because repairLoop removes any decision that is
 // left over.
 func (s *steps) forget(ctx context.Context, id store.TransactionID, primary []byte) {
-	_, _ = s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandForget, Key: primary, Transaction: &store.Transaction{ID: id}})
+	_, _ = s.proposeAtPrimary(ctx, store.Command{
+		Kind:        store.CommandForget,
+		Key:         primary,
+		Transaction: &store.Transaction{ID: id},
+	})
 }

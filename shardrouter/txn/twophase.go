@@ -25,7 +25,8 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 		return t.commitLastAgent(ctx, participants, deadline)
 	}
 	if t.hadConflict {
-		return t.decideAndFinish(ctx, participants, t.withPrimaryFirst(ctx, participants[0], t.lockInOrder(ctx, participants)))
+		return t.decideAndFinish(ctx, participants,
+			t.withPrimaryFirst(ctx, participants[0], t.lockInOrder(ctx, participants)))
 	}
 	t.lockAtOnce(ctx, participants)
 	return t.decideAndFinish(ctx, participants, participants)
@@ -33,7 +34,9 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 
 // decideAndFinish completes an attempt after the prepare phase. called lists the participants whose
 // answers to that phase are to be evaluated.
-func (t *transaction) decideAndFinish(ctx context.Context, participants, called []*participant) (kv.TransactionReply, error) {
+func (t *transaction) decideAndFinish(
+	ctx context.Context, participants, called []*participant,
+) (kv.TransactionReply, error) {
 	id := participants[0].ID
 	decision, refused := decide(called)
 	if err := t.checkRowDeadlines(ctx, called); err != nil {
@@ -47,7 +50,8 @@ func (t *transaction) decideAndFinish(ctx context.Context, participants, called 
 		if errors.As(refused, &unknown) { // keep the locks; repairLoop will find out the decision
 			return kv.TransactionReply{}, unknown.error
 		}
-		_, _ = t.steps.finish(ctx, id, store.Abort, mayBeLocked(called)) // if this fails, repairLoop releases the locks later
+		// if this fails, repairLoop releases the locks later
+		_, _ = t.steps.finish(ctx, id, store.Abort, mayBeLocked(called))
 		var replayed *replayedError
 		if errors.As(refused, &replayed) {
 			return t.withoutResults(replayed.result)
@@ -83,7 +87,9 @@ func (t *transaction) checkRowDeadlines(ctx context.Context, participants []*par
 }
 
 // finish executes a durable decision in the shards that still have locks, and returns the reply.
-func (t *transaction) finish(ctx context.Context, participants []*participant, decision store.Decision) kv.TransactionReply {
+func (t *transaction) finish(
+	ctx context.Context, participants []*participant, decision store.Decision,
+) kv.TransactionReply {
 	id, locked := participants[0].ID, mayBeLocked(participants)
 	finished, err := t.steps.finish(ctx, id, decision, locked)
 	if err == nil {
@@ -105,9 +111,12 @@ func (t *transaction) lockAtOnce(ctx context.Context, participants []*participan
 // that other transactions hold. All transactions use the same order, so they cannot deadlock. It
 // stops at the first shard that refuses, and returns the participants that it has called.
 func (t *transaction) lockInOrder(ctx context.Context, participants []*participant) (called []*participant) {
-	byShard := slices.SortedFunc(slices.Values(participants), func(a, b *participant) int { return cmp.Compare(a.shard, b.shard) })
+	byShard := slices.SortedFunc(slices.Values(participants), func(a, b *participant) int {
+		return cmp.Compare(a.shard, b.shard)
+	})
 	for i, p := range byShard {
-		p.applied, p.err = t.steps.propose(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), kv.WaitForLocks)
+		p.applied, p.err = t.steps.propose(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction),
+			kv.WaitForLocks)
 		if p.err != nil || p.applied.Result.Transaction == nil {
 			return byShard[:i+1]
 		}
@@ -119,7 +128,9 @@ func (t *transaction) lockInOrder(ctx context.Context, participants []*participa
 // transaction with an idempotency key may have been executed before, and only the primary shard
 // knows that. So withPrimaryFirst prepares that shard too, and puts it first in the result so that
 // its answer takes precedence.
-func (t *transaction) withPrimaryFirst(ctx context.Context, primary *participant, called []*participant) []*participant {
+func (t *transaction) withPrimaryFirst(
+	ctx context.Context, primary *participant, called []*participant,
+) []*participant {
 	if t.request.IdempotencyKey == "" || slices.Contains(called, primary) {
 		return called
 	}
@@ -160,7 +171,8 @@ func decide(participants []*participant) (store.Decision, error) {
 			// Whether or not this shard has prepared, nothing is executed without a decision, so
 			// the outcome is "not applied".
 			if failed := wire.AsError(p.err); failed.Outcome() != wire.NotApplied {
-				return 0, wire.Errorf(wire.CodeTransactionConflict, "shard %d did not answer in time, and nothing was executed (%s): try again", p.shard, failed.Detail)
+				return 0, wire.Errorf(wire.CodeTransactionConflict,
+					"shard %d did not answer in time, and nothing was executed (%s): try again", p.shard, failed.Detail)
 			}
 			return 0, p.err
 		case result.Replayed:
@@ -196,14 +208,18 @@ func errConflict() error {
 
 // storeDecision proposes the decision d to the shard of the primary key. It returns nil if d is the
 // decision that took effect.
-func (t *transaction) storeDecision(ctx context.Context, primary wire.Shard, id store.TransactionID, d store.Decision) error {
-	applied, err := t.steps.propose(ctx, primary, t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
+func (t *transaction) storeDecision(
+	ctx context.Context, primary wire.Shard, id store.TransactionID, d store.Decision,
+) error {
+	applied, err := t.steps.propose(ctx, primary,
+		t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
 	if err != nil {
 		if wire.AsError(err).Outcome() == wire.NotApplied {
 			return err
 		}
 		counts, isForgotten, resolveErr := t.steps.resolve(ctx, id, t.keys[0])
-		if resolveErr != nil || isForgotten { // if forgotten, d may have been stored, and then finished and removed by a repair
+		// if forgotten, d may have been stored, and then finished and removed by a repair
+		if resolveErr != nil || isForgotten {
 			return &undecidedError{err}
 		}
 		if counts == d {
@@ -222,8 +238,14 @@ func (t *transaction) storeDecision(ctx context.Context, primary wire.Shard, id 
 
 // merge puts the results of all shards into the order of the request. Values that were read come
 // from the prepare phase, and the revisions of writes from the finish phase.
-func (t *transaction) merge(participants []*participant, d store.Decision, finished finishedKeys) *store.TransactionResult {
-	done := &store.TransactionResult{Decision: d, Then: make([]store.OperationResult, len(t.whole.Then)), Else: make([]store.OperationResult, len(t.whole.Else))}
+func (t *transaction) merge(
+	participants []*participant, d store.Decision, finished finishedKeys,
+) *store.TransactionResult {
+	done := &store.TransactionResult{
+		Decision: d,
+		Then:     make([]store.OperationResult, len(t.whole.Then)),
+		Else:     make([]store.OperationResult, len(t.whole.Else)),
+	}
 	operations := done.Then
 	if d == store.ExecuteElse {
 		operations = done.Else

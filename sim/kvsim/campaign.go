@@ -150,10 +150,13 @@ func printSummary(w io.Writer, s lab.Summary) {
 	}
 	fmt.Fprintf(t, "\nseeds %d-%d\t%s\t%s\n", s.From, s.To, s.Verdict, verdicts(s.Verdicts))
 	if s.GoodBeyondRaft > 0 {
-		fmt.Fprintf(t, "of the good ones\t%d\thad faults that Raft does not tolerate, so they prove nothing\n", s.GoodBeyondRaft)
+		fmt.Fprintf(t, "of the good ones\t%d\thad faults that Raft does not tolerate, so they prove nothing\n",
+			s.GoodBeyondRaft)
 	}
-	fmt.Fprintf(t, "trace, memory\t%.12s, %.12s\thashes of all runs; operations: %s\n", s.Trace, s.Memory, counted(s.Outcomes))
-	fmt.Fprintf(t, "simulated time\t%s\tin %s of real time (%.1f times)\n", span(s.Virtual), span(s.Wall), s.Virtual/s.Wall)
+	fmt.Fprintf(t, "trace, memory\t%.12s, %.12s\thashes of all runs; operations: %s\n",
+		s.Trace, s.Memory, counted(s.Outcomes))
+	fmt.Fprintf(t, "simulated time\t%s\tin %s of real time (%.1f times)\n",
+		span(s.Virtual), span(s.Wall), s.Virtual/s.Wall)
 	fmt.Fprintf(t, "seeds an hour\t%.0f\n", float64(s.Seeds)/s.Wall*3600)
 	fmt.Fprintf(t, "leader changes, median\t%d\n", s.Leaders)
 	fmt.Fprintf(t, "seeds with an installed snapshot\t%.0f %%\n", 100*s.Installs)
@@ -289,7 +292,13 @@ func (c *twiceCmd) Run(p *program) error {
 	}
 	defer first.Close()
 	second := first
-	result := twiceResult{From: campaign.From, To: campaign.To, Second: c.Second, Different: []lab.Difference{}, Verdict: sim.Good}
+	result := twiceResult{
+		From:      campaign.From,
+		To:        campaign.To,
+		Second:    c.Second,
+		Different: []lab.Difference{},
+		Verdict:   sim.Good,
+	}
 	if c.Second == "wazero" && p.engine == nil {
 		return cli.Usagef("--second wazero: this kvsim always uses wazero; build the one with Wasmtime: make kvsim")
 	}

@@ -43,7 +43,8 @@ func (c shell) kvsim(want int, args ...string) (last map[string]any, said string
 	var stderr sharedText
 	code := (&program{c.t.Context(), "kvsim", vm.NewWazero, &stdout, &stderr}).run(args)
 	if code != want {
-		c.t.Fatalf("kvsim %s: code %d, want %d\n%s%s", strings.Join(args, " "), code, want, stderr.String(), stdout.String())
+		c.t.Fatalf("kvsim %s: code %d, want %d\n%s%s",
+			strings.Join(args, " "), code, want, stderr.String(), stdout.String())
 	}
 	lines := strings.Split(strings.TrimSpace(stdout.String()), "\n")
 	if text := lines[len(lines)-1]; text != "" {
@@ -69,7 +70,8 @@ func failedOracles(last map[string]any) (list []string) {
 func witness(directory string) string {
 	name := filepath.Base(directory)
 	return "--- /dev/null\n+++ b/" + directory + "/witness.go\n@@ -0,0 +1 @@\n+package " + name +
-		`; import "os"; func init() { if d := os.Getenv("WITNESSES"); d != "" { os.WriteFile(d+"/` + name + `", nil, 0o600) } }` + "\n"
+		`; import "os"; func init() { if d := os.Getenv("WITNESSES"); d != "" { os.WriteFile(d+"/` + name +
+		`", nil, 0o600) } }` + "\n"
 }
 
 // TestMutantIsKilledShrunkAndReplayed shows the main use of the simulator. In each command, the
@@ -95,19 +97,23 @@ func TestMutantIsKilledShrunkAndReplayed(t *testing.T) {
 		t.Errorf("%v", found)
 	}
 	again := kvsim(exitFailed, "replay", at("kill.json"), "--out", at("again"))
-	if again["trace"] != found["trace"] || again["memory"] != found["memory"] || !slices.Equal(failedOracles(again), failedOracles(found)) {
+	if again["trace"] != found["trace"] || again["memory"] != found["memory"] ||
+		!slices.Equal(failedOracles(again), failedOracles(found)) {
 		t.Errorf("the replay was another run: %v, before %v", again, found)
 	}
 	many := kvsim(exitFailed, "campaign", "--seeds", fmt.Sprint(found["seed"]), "--out", at("campaign"))
 	profile, err := os.ReadFile(at("campaign/" + lab.CoverageFile))
-	if !slices.Equal(failedOracles(many), failedOracles(found)) || !regexp.MustCompile(`/controller/\S+ \d+ 1\n`).Match(profile) {
+	if !slices.Equal(failedOracles(many), failedOracles(found)) ||
+		!regexp.MustCompile(`/controller/\S+ \d+ 1\n`).Match(profile) {
 		t.Errorf("the campaign has another failure, or no coverage of the nodes (%v): %v", err, many)
 	}
-	kvsim(exitGood, "shrink", at("again"), "--oracle", failedOracles(found)[0], "--runs", "2", "--out", at("small.json"))
+	kvsim(exitGood, "shrink", at("again"), "--oracle", failedOracles(found)[0], "--runs", "2", "--out",
+		at("small.json"))
 	if before, after := c.schedule(at("kill.json")), c.schedule(at("small.json")); after.Duration > before.Duration {
 		t.Errorf("%s were shrunk to %s", before.Duration, after.Duration)
 	}
-	kvsim(exitGood, "hunt", "--seeds", "1-10", "--workers", "1", "--out", at("reply.json"), "--without", allOraclesBut("linearizability"))
+	kvsim(exitGood, "hunt", "--seeds", "1-10", "--workers", "1", "--out", at("reply.json"), "--without",
+		allOraclesBut("linearizability"))
 	expectWrongReplyInViewer(t, at("reply.viewer.html"))
 }
 
@@ -140,11 +146,13 @@ func expectWrongReplyInViewer(t *testing.T, name string) {
 	for _, story := range content.Stories {
 		key := regexp.MustCompile(`key "[^"]+"`).FindString(story.Headline)
 		reply := story.Steps[len(story.Steps)-1]
-		if story.Check != "linearizability" || key == "" || reply.Role != "violation" || !strings.Contains(reply.Text, key) {
+		if story.Check != "linearizability" || key == "" || reply.Role != "violation" ||
+			!strings.Contains(reply.Text, key) {
 			continue
 		}
 		for _, step := range story.Steps {
-			if step.Role == "evidence" && step.From == "clients" && (step.To == reply.From || step.To == "") && strings.Contains(step.Text, key) {
+			if step.Role == "evidence" && step.From == "clients" && (step.To == reply.From || step.To == "") &&
+				strings.Contains(step.Text, key) {
 				return
 			}
 		}
@@ -170,10 +178,14 @@ func TestInvalidPatchesAreRefused(t *testing.T) {
 	for name, want := range map[string]struct{ text, said string }{
 		"elsewhere.patch": {head + "-package elsewhere\n+package store\n", "does not apply"},
 		"broken.patch":    {head + "-package store\n+package store; var x int = \"\"\n", "does not build"},
-		"nothing.patch":   {"--- a/CHANGELOG.md\n+++ b/CHANGELOG.md\n@@ -1 +1 @@\n-# Changelog\n+# Changes\n", "changes nothing that the VMs run"},
+		"nothing.patch": {
+			"--- a/CHANGELOG.md\n+++ b/CHANGELOG.md\n@@ -1 +1 @@\n-# Changelog\n+# Changes\n",
+			"changes nothing that the VMs run",
+		},
 	} {
 		patch := file(t, directory, name, want.text)
-		if last, said := c.kvsim(exitUsage, "hunt", "--patch", patch, "--seeds", "1"); last != nil || !strings.Contains(said, patch+" "+want.said) {
+		last, said := c.kvsim(exitUsage, "hunt", "--patch", patch, "--seeds", "1")
+		if last != nil || !strings.Contains(said, patch+" "+want.said) {
 			t.Errorf("%s: %v, %q is not in\n%s", name, last, want.said, said)
 		}
 	}

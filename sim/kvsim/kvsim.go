@@ -33,8 +33,8 @@ const (
 )
 
 // description is the help text; %[1]s is the name by which the program was started.
-const description = `Runs a kvorum cluster in simulated time, with faults that come from a seed, and checks everything that it does.
-The same seed gives the same run.
+const description = `Runs a kvorum cluster in simulated time, with faults that come from a seed, and checks
+everything that it does. The same seed gives the same run.
 
     %[1]s run --seed 42                 # one seed; writes a directory with a report
     %[1]s campaign --seeds 1-200        # many seeds, and a summary
@@ -175,12 +175,13 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 		return d, cli.UsageError{Err: err}
 	}
 	switch {
-	case w.Shards != nil && *w.Shards < 1 || w.Nodes != nil && *w.Nodes < 1 || w.Clients != nil && *w.Clients < 1:
+	case (w.Shards != nil && *w.Shards < 1) || (w.Nodes != nil && *w.Nodes < 1) || (w.Clients != nil && *w.Clients < 1):
 		return d, cli.Usagef("--shards, --nodes and --clients must be at least 1")
 	case w.Grow && w.Nodes != nil && *w.Nodes < 2:
 		return d, cli.Usagef("--grow needs at least 2 nodes: the log of a single node is not known")
 	case w.Duration != 0 && w.Duration < 5*time.Second:
-		return d, cli.Usagef("--duration %s is too short to elect a leader and do something: give at least 5s", w.Duration)
+		return d, cli.Usagef("--duration %s is too short to elect a leader and do something: give at least 5s",
+			w.Duration)
 	}
 	if w.Shards != nil {
 		d.Shards = *w.Shards

@@ -63,7 +63,8 @@ func (c *mutantsCmd) Run(p *program) error {
 		return err
 	}
 	origin := checkout.Origin(p.ctx, config.Flags)
-	p.say("%d of %d patches, seeds %d-%d, %s of CPU time for each", len(list), len(config.Mutants), config.From, config.To, c.Budget)
+	p.say("%d of %d patches, seeds %d-%d, %s of CPU time for each",
+		len(list), len(config.Mutants), config.From, config.To, c.Budget)
 	analysis, err := mutation.New(p.ctx, config)
 	if err != nil {
 		return err
@@ -73,7 +74,8 @@ func (c *mutantsCmd) Run(p *program) error {
 	err = c.tryAll(p, c.strategy(analysis, known, rates), list, func(r results.Mutant) error {
 		r.Origin = origin
 		found[r.Name] = r
-		p.say("%-45s %3d runs, %3.0f CPU s (hunt: %3.0f)  %s", r.Name, r.Tried, r.CPU, r.HuntCPU, strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Status(), r.Evidence()), ": "))
+		p.say("%-45s %3d runs, %3.0f CPU s (hunt: %3.0f)  %s", r.Name, r.Tried, r.CPU, r.HuntCPU,
+			strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Status(), r.Evidence()), ": "))
 		if !c.Record {
 			return nil
 		}
@@ -112,7 +114,7 @@ func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mut
 	}
 	list := slices.DeleteFunc(slices.Clone(all), func(m mutants.Mutant) bool {
 		matches := only.MatchString(m.Name) || only.MatchString(filepath.Base(filepath.Dir(m.Path))+"/"+m.Name)
-		return !matches || c.Survivors && (m.Harmless || known[m.Name].Status() == results.Killed)
+		return !matches || (c.Survivors && (m.Harmless || known[m.Name].Status() == results.Killed))
 	})
 	if len(list) == 0 {
 		return nil, cli.Usagef("no such mutant")
@@ -127,7 +129,9 @@ type strategy func(mutants.Mutant) (results.Mutant, error)
 // kills (--record without --survivors and without flags that change the seeds), a mutant that no
 // seed has ever killed is first tried with its recorded test or schedule. In all other cases seeds
 // are tried first.
-func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mutant, rates map[string]results.KillRate) strategy {
+func (c *mutantsCmd) strategy(
+	a *mutation.Analysis, known map[string]results.Mutant, rates map[string]results.KillRate,
+) strategy {
 	onlyChecks := c.Record && !c.Survivors && c.options() == ""
 	return func(m mutants.Mutant) (results.Mutant, error) {
 		if onlyChecks && known[m.Name].KilledBy != "" && rates[m.Name].Kills == 0 {
@@ -140,7 +144,9 @@ func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mut
 // tryAll tries all mutants in parallel and calls done with each result, one call at a time. If a
 // patch or test does not build, the other mutants are still tried. An interrupt or an error from
 // done stops all work.
-func (c *mutantsCmd) tryAll(p *program, try strategy, list []mutants.Mutant, done func(results.Mutant) error) (failure error) {
+func (c *mutantsCmd) tryAll(
+	p *program, try strategy, list []mutants.Mutant, done func(results.Mutant) error,
+) (failure error) {
 	progress, stop := p.progress(len(list), "mutants")
 	defer stop()
 	var mu sync.Mutex
@@ -172,8 +178,20 @@ func (c *mutantsCmd) tryAll(p *program, try strategy, list []mutants.Mutant, don
 
 // finish prints the totals. Mutants that were not tried because of an interrupt are missing from
 // found.
-func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, rates map[string]results.KillRate, found map[string]results.Mutant, failedBaselines []string) error {
-	last := mutantsResult{Counts: map[results.Status]int{}, FalseAlarms: []string{}, Regressions: []string{}, FailedBaselines: failedBaselines, Verdict: p.goodUnlessInterrupted()}
+func (c *mutantsCmd) finish(
+	p *program,
+	list []mutants.Mutant,
+	rates map[string]results.KillRate,
+	found map[string]results.Mutant,
+	failedBaselines []string,
+) error {
+	last := mutantsResult{
+		Counts:          map[results.Status]int{},
+		FalseAlarms:     []string{},
+		Regressions:     []string{},
+		FailedBaselines: failedBaselines,
+		Verdict:         p.goodUnlessInterrupted(),
+	}
 	for _, m := range list {
 		r := found[m.Name]
 		r.Name = m.Name
@@ -186,7 +204,8 @@ func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, rates map[string]
 		}
 		if rate := rates[m.Name]; r.Flags == "" && r.Oracle == "" && rate.HasFallen(r.Runs()) {
 			last.Regressions = append(last.Regressions, m.Name)
-			p.say("%s was killed by %d of %d earlier runs, but now by none of %d", m.Name, rate.Kills, rate.Runs, r.Runs())
+			p.say("%s was killed by %d of %d earlier runs, but now by none of %d",
+				m.Name, rate.Kills, rate.Runs, r.Runs())
 		}
 	}
 	for _, name := range failedBaselines {

@@ -81,7 +81,8 @@ func TestShrunkRunIsReplaced(t *testing.T) {
 		t.Error(err)
 	}
 	var said bytes.Buffer
-	if err := (&program{stderr: &said}).keepEdited(run); err != nil || !strings.Contains(said.String(), run+".shrunk.json") {
+	if err := (&program{stderr: &said}).keepEdited(run); err != nil ||
+		!strings.Contains(said.String(), run+".shrunk.json") {
 		t.Errorf("%v, %q", err, said.String())
 	}
 	if b, err := os.ReadFile(run + ".shrunk.json"); err != nil || string(b) != "small" {
@@ -92,7 +93,8 @@ func TestShrunkRunIsReplaced(t *testing.T) {
 	}
 	later := time.Now().Add(time.Minute)
 	_, gone := os.Stat(run + ".schedule.json")
-	err := errors.Join(os.Chtimes(filepath.Join(run, lab.ScheduleFile), later, later), (&program{stderr: &said}).keepEdited(run))
+	err := errors.Join(os.Chtimes(filepath.Join(run, lab.ScheduleFile), later, later),
+		(&program{stderr: &said}).keepEdited(run))
 	if _, kept := os.Stat(run + ".schedule.json"); err != nil || gone == nil || kept != nil {
 		t.Errorf("a schedule that was changed: %v, %v", err, kept)
 	}
@@ -107,7 +109,8 @@ func TestShrunkRunIsReplaced(t *testing.T) {
 func TestEarlierRunStaysUntilTheNextCanBegin(t *testing.T) {
 	run := directoryOf(t, nil)
 	for _, patch := range []string{"no-such.patch", file(t, t.TempDir(), "empty.patch", "")} {
-		if code, _, err := resultOf(t, "kvsim", []string{"run", "--seed", "1", "--out", run, "--patch", patch}); code != exitUsage {
+		if code, _, err := resultOf(t, "kvsim",
+			[]string{"run", "--seed", "1", "--out", run, "--patch", patch}); code != exitUsage {
 			t.Errorf("code %d\n%s", code, err)
 		}
 		if _, err := lab.ReadResult(run); err != nil {
@@ -130,14 +133,18 @@ func TestRunOfAPatchIsToldFromOthers(t *testing.T) {
 	var out bytes.Buffer
 	p := &program{t.Context(), "kvsim", nil, &out, &out}
 	p.printResult(lab.NewRecord(&sim.Result{Verdict: sim.Failed}, lab.PatchOf(mutantPatch, text)), "a-run")
-	for _, want := range []string{"kvsim replay a-run --patch " + mutantPatch + "\n", "kvsim shrink a-run --patch " + mutantPatch + "\n"} {
+	for _, want := range []string{
+		"kvsim replay a-run --patch " + mutantPatch + "\n",
+		"kvsim shrink a-run --patch " + mutantPatch + "\n",
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}
 	}
 	run := directoryOf(t, lab.PatchOf(mutantPatch, text))
 	for _, command := range []string{"replay", "shrink"} {
-		if code, _, err := resultOf(t, "kvsim", []string{command, run}); code != exitUsage || !strings.Contains(err, "--patch "+mutantPatch) || strings.Contains(err, "building") {
+		code, _, err := resultOf(t, "kvsim", []string{command, run})
+		if code != exitUsage || !strings.Contains(err, "--patch "+mutantPatch) || strings.Contains(err, "building") {
 			t.Errorf("%s without the patch: code %d\n%s", command, code, err)
 		}
 	}
@@ -151,7 +158,8 @@ func TestRunOfAPatchIsToldFromOthers(t *testing.T) {
 			of = lab.PatchOf(c.made, text)
 		}
 		out.Reset()
-		if _, err := (patched{c.given}).madeWith(p, directoryOf(t, of), &schedule.Schedule{}); err != nil || !strings.Contains(out.String(), c.want) || (c.want == "") != (out.Len() == 0) {
+		_, err := (patched{c.given}).madeWith(p, directoryOf(t, of), &schedule.Schedule{})
+		if err != nil || !strings.Contains(out.String(), c.want) || (c.want == "") != (out.Len() == 0) {
 			t.Errorf("%s: %v, %q", name, err, out.String())
 		}
 	}
@@ -167,13 +175,15 @@ func TestScheduleOfAPatchIsToldFromOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, command := range []string{"replay", "shrink"} {
-		if code, _, err := resultOf(t, "kvsim", []string{command, kill}); code != exitUsage || !strings.Contains(err, "--patch "+mutantPatch) || strings.Contains(err, "building") {
+		code, _, err := resultOf(t, "kvsim", []string{command, kill})
+		if code != exitUsage || !strings.Contains(err, "--patch "+mutantPatch) || strings.Contains(err, "building") {
 			t.Errorf("%s without the patch: code %d\n%s", command, code, err)
 		}
 	}
 	var out bytes.Buffer
 	p := &program{t.Context(), "kvsim", nil, &out, &out}
-	if _, err := (patched{mutantPatch}).madeWith(p, kill, s); err != nil || !strings.Contains(out.String(), "another patch") {
+	_, err := (patched{mutantPatch}).madeWith(p, kill, s)
+	if err != nil || !strings.Contains(out.String(), "another patch") {
 		t.Errorf("with a patch that was changed since: %v, %q", err, out.String())
 	}
 }
@@ -181,19 +191,23 @@ func TestScheduleOfAPatchIsToldFromOthers(t *testing.T) {
 // TestInvalidScheduleIsRefusedWithItsPlace: an error in a schedule is reported with its line before
 // anything is built.
 func TestInvalidScheduleIsRefusedWithItsPlace(t *testing.T) {
-	const head = `{"version":3,"seed":1,"nodes":3,"shards":1,"duration":"9s","workload":{"clients":1,"keys":1,"value_bytes":9},"faults":[` + "\n"
+	const head = `{"version":3,"seed":1,"nodes":3,"shards":1,"duration":"9s","workload":{"clients":1,"keys":1,` +
+		`"value_bytes":9},"faults":[` + "\n"
 	directory := t.TempDir()
 	for want, text := range map[string]string{
 		`"leder:0"`:           head + `{"id":"kill","at":"1s","for":"1s","nodes":["leder:0"]}]}`,
 		`line 2: json: unkno`: head + `{"id":"kill","at":"1s","fro":"1s"}]}`,
 		`line 3: duration`:    head + `{"id":"kill","at":"1s"},` + "\n" + `{"id":"kill","at":"4.5"}]}`,
 		`line 2: unexpected`:  head + `{"id":"kill",`,
-		`line 4: at is a num`: head + `{"id":"kill","at":"1s"},` + "\n{\n" + `"at":7` + "\n" + `},{"id":"kill","at":"2s"}]}`,
+		`line 4: at is a num`: head + `{"id":"kill","at":"1s"},` + "\n{\n" + `"at":7` + "\n" +
+			`},{"id":"kill","at":"2s"}]}`,
 		`line 1: json: unkno`: strings.Replace(head, `"keys":1`, `"key":1`, 1) + "\n]}\n",
 		`line 1: json: canno`: strings.Replace(head, `"keys":1`, `"keys":"a"`, 1) + `]}`,
 	} {
 		name := file(t, directory, "s.json", text)
-		if code, _, err := resultOf(t, "kvsim", []string{"replay", name}); code != exitUsage || !strings.Contains(err, want) || !strings.Contains(err, name) || strings.Contains(err, "building") {
+		code, _, err := resultOf(t, "kvsim", []string{"replay", name})
+		if code != exitUsage || !strings.Contains(err, want) || !strings.Contains(err, name) ||
+			strings.Contains(err, "building") {
 			t.Errorf("want %s: code %d\n%s", want, code, err)
 		}
 	}

@@ -18,8 +18,14 @@ import (
 
 // TestCampaignSaysHowToGoOn: a campaign prints commands for the worst seed that can be copied.
 func TestCampaignSaysHowToGoOn(t *testing.T) {
-	bad := lab.Summary{Verdicts: map[sim.Verdict]int{sim.Failed: 1, sim.Vacuous: 2}, Failing: []lab.Failing{{Seed: 7, Verdict: sim.Failed}, {Seed: 3, Verdict: sim.Vacuous}}}
-	thin := lab.Summary{Verdicts: map[sim.Verdict]int{sim.Vacuous: 1}, Failing: []lab.Failing{{Seed: 3, Verdict: sim.Vacuous}}}
+	bad := lab.Summary{
+		Verdicts: map[sim.Verdict]int{sim.Failed: 1, sim.Vacuous: 2},
+		Failing:  []lab.Failing{{Seed: 7, Verdict: sim.Failed}, {Seed: 3, Verdict: sim.Vacuous}},
+	}
+	thin := lab.Summary{
+		Verdicts: map[sim.Verdict]int{sim.Vacuous: 1},
+		Failing:  []lab.Failing{{Seed: 3, Verdict: sim.Vacuous}},
+	}
 	for name, c := range map[string]struct {
 		out       string
 		of        lab.Summary
@@ -34,7 +40,8 @@ func TestCampaignSaysHowToGoOn(t *testing.T) {
 		campaign := campaignCmd{Out: c.out}
 		campaign.Duration, campaign.Faults = 20*time.Second, "swarm"
 		campaign.printNext(&program{t.Context(), "kvsim", nil, &said, &said}, c.of)
-		if !strings.Contains(said.String(), c.want) || strings.Contains(said.String(), c.not) || (c.want == "") != (said.Len() == 0) {
+		if !strings.Contains(said.String(), c.want) || strings.Contains(said.String(), c.not) ||
+			(c.want == "") != (said.Len() == 0) {
 			t.Errorf("%s: %s", name, said.String())
 		}
 	}
@@ -46,7 +53,9 @@ func TestCampaignSaysHowToGoOn(t *testing.T) {
 // TestFaultsWithoutEffectAreReported: without this report, a run whose faults had no effect would
 // look good.
 func TestFaultsWithoutEffectAreReported(t *testing.T) {
-	s := &schedule.Schedule{Faults: []schedule.Fault{{ID: "kill"}, {ID: "power-cluster"}, {ID: "power-cluster"}, {ID: "pause"}}}
+	s := &schedule.Schedule{
+		Faults: []schedule.Fault{{ID: "kill"}, {ID: "power-cluster"}, {ID: "power-cluster"}, {ID: "pause"}},
+	}
 	if classes := listed(withoutEffect(s, map[string]int{"kill": 2})); classes != "power-cluster, pause" {
 		t.Error(classes)
 	}
@@ -73,14 +82,17 @@ func TestExitCodeFollowsThePrintedVerdict(t *testing.T) {
 	p := &program{t.Context(), "kvsim", nil, &out, io.Discard}
 	expect := func(err error, verdict string, code int) {
 		t.Helper()
-		if got := cli.Report(io.Discard, "", "", err); got != code || !strings.Contains(out.String(), `"verdict":"`+verdict) {
+		got := cli.Report(io.Discard, "", "", err)
+		if got != code || !strings.Contains(out.String(), `"verdict":"`+verdict) {
 			t.Errorf("code %d after %s, want %d and %s", got, out.String(), code, verdict)
 		}
 		out.Reset()
 	}
 	expect(p.finish(lab.HuntResult{Verdict: lab.Killed}), "killed", exitGood)
 	expect(p.finish(lab.HuntResult{Verdict: lab.Survived}), "survived", exitFailed)
-	killed, tested, survived := found{"bug": {Oracle: "exit"}}, found{"bug": {KilledBy: "TestIt"}}, found{"bug": {Tried: 1}}
+	killed := found{"bug": {Oracle: "exit"}}
+	tested := found{"bug": {KilledBy: "TestIt"}}
+	survived := found{"bug": {Tried: 1}}
 	var c mutantsCmd
 	expect(c.finish(p, list, nil, found{"bug": {Oracle: "exit"}, "fine": {Tried: 1}}, nil), "good", exitGood)
 	expect(c.finish(p, list, nil, found{"bug": {Oracle: "exit"}, "fine": {Oracle: "exit"}}, nil), "failed", exitFailed)
@@ -109,7 +121,8 @@ func TestLostKillFailsUnlessChanceExplainsIt(t *testing.T) {
 	} {
 		c.now.KilledBy = "TestIt"
 		p, list := &program{t.Context(), "kvsim", nil, io.Discard, io.Discard}, []mutants.Mutant{{Name: "bug"}}
-		err := new(mutantsCmd).finish(p, list, map[string]results.KillRate{"bug": c.before}, map[string]results.Mutant{"bug": c.now}, nil)
+		err := new(mutantsCmd).finish(p, list, map[string]results.KillRate{"bug": c.before},
+			map[string]results.Mutant{"bug": c.now}, nil)
 		if got := cli.Report(io.Discard, "", "", err); got != c.want {
 			t.Errorf("%s: code %d, want %d", name, got, c.want)
 		}

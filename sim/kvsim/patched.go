@@ -52,7 +52,8 @@ func (c patched) madeWith(p *program, path string, s *schedule.Schedule) (*lab.R
 	case err != nil:
 		return nil, cli.UsageError{Err: err}
 	}
-	err = c.sameAs(p, path, before.Patch, "name "+filepath.Join(path, lab.ScheduleFile)+", which can be run with any program")
+	err = c.sameAs(p, path, before.Patch,
+		"name "+filepath.Join(path, lab.ScheduleFile)+", which can be run with any program")
 	if err == nil && c.Patch != "" && before.Patch == nil {
 		p.say("%s was made without a patch, so this is a different program", path)
 	}
@@ -69,7 +70,8 @@ func (c patched) sameAs(p *program, path string, made *lab.Patch, otherwise stri
 		return cli.Usagef("%s was made with a patch: give it again with --patch %s, or %s", path, made.Path, otherwise)
 	default:
 		if text, err := os.ReadFile(c.Patch); err == nil && lab.PatchOf(c.Patch, text).SHA256 != made.SHA256 {
-			p.say("%s was made with another patch (%s as it was then, SHA-256 %s), so this is a different program", path, made.Path, made.SHA256)
+			p.say("%s was made with another patch (%s as it was then, SHA-256 %s), so this is a different program",
+				path, made.Path, made.SHA256)
 		}
 	}
 	return nil

@@ -49,7 +49,8 @@ func (p *program) one(s *schedule.Schedule, out string, c patched) (*lab.Record,
 	if err := lab.OfRun().MayMake(out); err != nil {
 		return nil, cli.UsageError{Err: err}
 	}
-	p.say("seed %d: nodes %d, shards %d, clients %d, faults %d, %s", s.Seed, s.Nodes, s.Shards, s.Workload.Clients+s.Workload.Bound, len(s.Faults), time.Duration(s.Duration))
+	p.say("seed %d: nodes %d, shards %d, clients %d, faults %d, %s",
+		s.Seed, s.Nodes, s.Shards, s.Workload.Clients+s.Workload.Bound, len(s.Faults), time.Duration(s.Duration))
 	l, patch, err := c.lab(p)
 	if err != nil {
 		return nil, err
@@ -59,7 +60,12 @@ func (p *program) one(s *schedule.Schedule, out string, c patched) (*lab.Record,
 		return nil, err
 	}
 	progress, stop := p.progress(0, "simulated seconds")
-	outcome, err := l.Do(p.ctx, lab.Task{Schedule: s, Directory: out, Patch: patch, Progress: func(now time.Duration) { progress.Store(int64(now.Seconds())) }})
+	outcome, err := l.Do(p.ctx, lab.Task{
+		Schedule:  s,
+		Directory: out,
+		Patch:     patch,
+		Progress:  func(now time.Duration) { progress.Store(int64(now.Seconds())) },
+	})
 	stop()
 	if err != nil {
 		return nil, err
@@ -123,12 +129,14 @@ func listed(oracles []string) string { return strings.Join(oracles, ", ") }
 
 // counted describes the numbers of operations by outcome.
 func counted(outcomes map[lin.Outcome]int) string {
-	return fmt.Sprintf("%d applied, %d not applied, %d unknown", outcomes[lin.Applied], outcomes[lin.NotApplied], outcomes[lin.Unknown])
+	return fmt.Sprintf("%d applied, %d not applied, %d unknown",
+		outcomes[lin.Applied], outcomes[lin.NotApplied], outcomes[lin.Unknown])
 }
 
 // printResult prints a summary of a run.
 func (p *program) printResult(r *lab.Record, out string) {
-	p.say("%s: %s, %d writes acknowledged, %.0f simulated seconds with recovery in %.1f s", r.Verdict, counted(r.Outcomes), r.Writes, r.Virtual, r.Wall)
+	p.say("%s: %s, %d writes acknowledged, %.0f simulated seconds with recovery in %.1f s",
+		r.Verdict, counted(r.Outcomes), r.Writes, r.Virtual, r.Wall)
 	p.printFailures(r.Failures)
 	if r.Verdict == sim.Vacuous {
 		p.say("  the run proves little: %s", r.Vacuous)
@@ -252,7 +260,9 @@ func (c *replayCmd) Run(p *program) error {
 		case before.Programs != after.Programs:
 			p.say("not the same run: the program has changed since then")
 		default:
-			p.say("not the same run, although the program is the same: the schedule was edited, the simulator has changed, or it is not deterministic (to find out where two runs of a seed differ: %s twice --seeds %d)", p.name, s.Seed)
+			p.say("not the same run, although the program is the same: the schedule was edited, the simulator has "+
+				"changed, or it is not deterministic (to find out where two runs of a seed differ: "+
+				"%s twice --seeds %d)", p.name, s.Seed)
 			after.Verdict, after.Why = sim.Failed, "the same program gave another run"
 		}
 	}

@@ -34,14 +34,20 @@ func TestWrongUsageExitsWith2(t *testing.T) {
 		{"mutants --only no-such-name", "no such mutant"},
 		{"nonsense", "unexpected argument"},
 	} {
-		if code, _, err := resultOf(t, "kvsim", strings.Fields(c.args)); code != exitUsage || !strings.Contains(err, c.want) {
+		code, _, err := resultOf(t, "kvsim", strings.Fields(c.args))
+		if code != exitUsage || !strings.Contains(err, c.want) {
 			t.Errorf("kvsim %s: code %d, want %d and %q:\n%s", c.args, code, exitUsage, c.want, err)
 		}
 	}
 }
 
 func TestFaultsOraclesAndProbesAreListed(t *testing.T) {
-	for command, want := range map[string]string{"faults": "power-cluster", "oracles": "raft-vote-twice", "probes": "InstallSnapshot sent", "--help": "Exit codes"} {
+	for command, want := range map[string]string{
+		"faults":  "power-cluster",
+		"oracles": "raft-vote-twice",
+		"probes":  "InstallSnapshot sent",
+		"--help":  "Exit codes",
+	} {
 		if code, out, err := resultOf(t, "kvsim", []string{command}); code != exitGood || !strings.Contains(out, want) {
 			t.Errorf("kvsim %s: code %d, %q is not in\n%s%s", command, code, want, out, err)
 		}
@@ -52,7 +58,10 @@ func TestFaultsOraclesAndProbesAreListed(t *testing.T) {
 // path that "go run" uses.
 func TestHintsNameTheCommandAsTyped(t *testing.T) {
 	for path, want := range map[string]string{
-		"kvsim": "kvsim", "bin/kvsim": "bin/kvsim", "/tmp/go-build123/b001/exe/kvsim": "go run ./cmd/kvsim", "/cache/1c/" + strings.Repeat("1c", 32) + "-d/kvsim": "go run ./cmd/kvsim",
+		"kvsim":                           "kvsim",
+		"bin/kvsim":                       "bin/kvsim",
+		"/tmp/go-build123/b001/exe/kvsim": "go run ./cmd/kvsim",
+		"/cache/1c/" + strings.Repeat("1c", 32) + "-d/kvsim": "go run ./cmd/kvsim",
 	} {
 		if got := startedAs(path); got != want {
 			t.Errorf("%s: %q, want %q", path, got, want)

@@ -88,7 +88,8 @@ func (c *shrinkCmd) report(p *program, l *lab.Lab, small lab.Shrunk, patch *lab.
 	if err := lab.WriteSchedule(c.Out, small.Schedule); err != nil {
 		return err
 	}
-	p.say("%s: %d faults, %d operations, after %d runs in %s: %s", c.Oracle, len(small.Schedule.Faults), small.Operations, small.Runs, small.Duration.Round(time.Second), c.Out)
+	p.say("%s: %d faults, %d operations, after %d runs in %s: %s",
+		c.Oracle, len(small.Schedule.Faults), small.Operations, small.Runs, small.Duration.Round(time.Second), c.Out)
 	p.printFailures(small.Result.Failures)
 	p.writeViewer(l, lab.Task{Schedule: small.Schedule, Until: c.Oracle}, c.Out, small.Result.Viewer)
 	p.say("run it again: %s replay %s%s", p.name, c.Out, option(patch))
@@ -98,7 +99,8 @@ func (c *shrinkCmd) report(p *program, l *lab.Lab, small lab.Shrunk, patch *lab.
 		return cli.ExitError{Code: exitUndecided}
 	}
 	if small.Unrepeatable {
-		return fmt.Errorf("the program without the patch fails with %s too, so the patch is not the cause of this failure", c.Out)
+		return fmt.Errorf(
+			"the program without the patch fails with %s too, so the patch is not the cause of this failure", c.Out)
 	}
 	return nil
 }

@@ -19,7 +19,9 @@ import (
 
 const projectRoot = "../.."
 
-var sharedTree = sync.OnceValues(func() (*patch.Tree, error) { return patch.OpenTree(context.Background(), projectRoot) })
+var sharedTree = sync.OnceValues(func() (*patch.Tree, error) {
+	return patch.OpenTree(context.Background(), projectRoot)
+})
 
 func open(t *testing.T) (*patch.Tree, *patch.Checker) {
 	t.Helper()
@@ -27,7 +29,8 @@ func open(t *testing.T) (*patch.Tree, *patch.Checker) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checker, err := tree.OpenChecker(t.Context(), "./cmd/kvorum", "github.com/kvorum/kvorum/client/...", "./sim/counters")
+	checker, err := tree.OpenChecker(t.Context(), "./cmd/kvorum", "github.com/kvorum/kvorum/client/...",
+		"./sim/counters")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +116,8 @@ func TestBadPatchesAreReported(t *testing.T) {
 	t.Parallel()
 	tree, checker := open(t)
 	edit := func(old, new string) []patch.Change {
-		changes, err := tree.Changes("--- a/store/table.go\n+++ b/store/table.go\n@@ -1 +1 @@\n-package store\n+package store // here\n")
+		changes, err := tree.Changes(
+			"--- a/store/table.go\n+++ b/store/table.go\n@@ -1 +1 @@\n-package store\n+package store // here\n")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,15 +127,23 @@ func TestBadPatchesAreReported(t *testing.T) {
 		changes[0].After = strings.Replace(changes[0].Before, old, new, 1)
 		return changes
 	}
-	for old, new := range map[string]string{"changed.Version++": "changed.Version +=  1", "return &changed": "return nil"} {
+	for old, new := range map[string]string{
+		"changed.Version++": "changed.Version +=  1",
+		"return &changed":   "return nil",
+	} {
 		if different, err := changesCode(edit(old, new)); !different || err != nil {
 			t.Errorf("%q: other code was not seen (%v)", new, err)
 		}
 	}
-	if different, err := changesCode(edit("changed := *t\n", "changed := *t // a comment\n\n")); different || err != nil {
+	different, err := changesCode(edit("changed := *t\n", "changed := *t // a comment\n\n"))
+	if different || err != nil {
 		t.Errorf("comments and blank lines count as code (%v)", err)
 	}
-	for old, want := range map[string]string{"changed := *t\n": "undefined: changed", "slices.Clone(members)": "declared and not used", "return &changed": "missing return"} {
+	for old, want := range map[string]string{
+		"changed := *t\n":       "undefined: changed",
+		"slices.Clone(members)": "declared and not used",
+		"return &changed":       "missing return",
+	} {
 		new := map[string]string{"slices.Clone(members)": "members; unused := 1"}[old]
 		if err := checker.Check(edit(old, new)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q away: %v, want %q", old, err, want)

@@ -16,7 +16,13 @@ func TestKillRateEndsAtTheLatestKill(t *testing.T) {
 		{"b", "", "", 60, KillRate{1, 5}},
 		{"c", "", "exit", 1, KillRate{2, 66}},
 	} {
-		if err := c.AddMutant(Mutant{Name: "bug", Origin: Origin{Commit: step.commit, Flags: step.flags}, Oracle: step.oracle, Tried: step.runs}); err != nil {
+		err := c.AddMutant(Mutant{
+			Name:   "bug",
+			Origin: Origin{Commit: step.commit, Flags: step.flags},
+			Oracle: step.oracle,
+			Tried:  step.runs,
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if rates, err := c.KillRates(); rates["bug"] != step.want || err != nil {

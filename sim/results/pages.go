@@ -26,7 +26,8 @@ func (c Checkout) WritePages() error {
 }
 
 // figures is the format of the sentence about mutants in the project's README.
-const figures = "Of %d [mutants](sim/MUTANTS.md), each with one deliberate bug, default seeds kill %d, only a test or directed run kills %d, %d survive, and %d were not run."
+const figures = "Of %d [mutants](sim/MUTANTS.md), each with one deliberate bug, default seeds kill %d, " +
+	"only a test or directed run kills %d, %d survive, and %d were not run."
 
 // pages returns the text of each generated file by its name.
 func (c Checkout) pages() (map[string]string, error) {
@@ -44,12 +45,15 @@ func (c Checkout) pages() (map[string]string, error) {
 		rows[r.Status()] = append(rows[r.Status()], c.mutantRow(m, r))
 	}
 	old := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(figures), "%d", `\d+`))
-	sentence := fmt.Sprintf(figures, len(list), len(rows[Killed]), len(rows[Directed]), len(rows[Survived]), len(rows[NotRun]))
+	sentence := fmt.Sprintf(figures, len(list), len(rows[Killed]), len(rows[Directed]), len(rows[Survived]),
+		len(rows[NotRun]))
 	if !old.Match(front) {
 		return nil, fmt.Errorf("%s lacks the sentence: %s", readme, sentence)
 	}
 	return map[string]string{
-		readme: old.ReplaceAllLiteralString(string(front), sentence), mutantsPage: mutantsText(rows), campaignsPage: campaignsText(campaigns),
+		readme:        old.ReplaceAllLiteralString(string(front), sentence),
+		mutantsPage:   mutantsText(rows),
+		campaignsPage: campaignsText(campaigns),
 	}, nil
 }
 
@@ -75,7 +79,9 @@ func mutantsText(rows map[Status][]string) string {
 	for _, status := range Statuses() {
 		text += fmt.Sprintf("| %s | %d |\n", status, len(rows[status]))
 		if title := string(status); len(rows[status]) > 0 {
-			tables += "\n## " + strings.ToUpper(title[:1]) + title[1:] + "\n\n| mutant | evidence | runs | CPU seconds | commit |\n|---|---|---:|---:|---|\n" + strings.Join(rows[status], "")
+			tables += "\n## " + strings.ToUpper(title[:1]) + title[1:] +
+				"\n\n| mutant | evidence | runs | CPU seconds | commit |\n|---|---|---:|---:|---|\n" +
+				strings.Join(rows[status], "")
 		}
 	}
 	return text + tables
@@ -107,10 +113,12 @@ func campaignsText(campaigns []Campaign) string {
 		}
 		if i >= len(campaigns)-campaignsShown {
 			seeds := strings.TrimSpace(fmt.Sprintf("%d-%d %s", c.From, c.To, c.Flags))
-			rows = fmt.Sprintf("| %s | %s | %s | %s | %s |\n", c.Date, c.Commit, seeds, joined("%[2]d %[1]s", c.Verdicts), joined("%d: %s", c.Failed)) + rows
+			rows = fmt.Sprintf("| %s | %s | %s | %s | %s |\n",
+				c.Date, c.Commit, seeds, joined("%[2]d %[1]s", c.Verdicts), joined("%d: %s", c.Failed)) + rows
 		}
 	}
-	return fmt.Sprintf(campaignsIntroduction, len(campaigns), joined("%[2]d %[1]s", total)) + rows + coverageText(covered)
+	return fmt.Sprintf(campaignsIntroduction, len(campaigns), joined("%[2]d %[1]s", total)) + rows +
+		coverageText(covered)
 }
 
 // joined formats each key with its value, in the order of the keys.
@@ -126,11 +134,13 @@ func coverageText(c Campaign) string {
 	if c.Coverage == nil {
 		return ""
 	}
-	text := fmt.Sprintf("\n## Coverage\n\nThe seeds %d-%d executed %.1f %% of the statements of commit %s.\n\n| package | statements | covered |\n|---|---:|---:|\n",
+	text := fmt.Sprintf("\n## Coverage\n\nThe seeds %d-%d executed %.1f %% of the statements of commit %s.\n\n"+
+		"| package | statements | covered |\n|---|---:|---:|\n",
 		c.From, c.To, coverage.Total(c.Coverage).Percent(), c.Commit)
 	for _, name := range slices.Sorted(maps.Keys(c.Coverage)) {
 		count := c.Coverage[name]
-		text += fmt.Sprintf("| %s | %d | %.1f %% |\n", strings.TrimPrefix(name, "github.com/kvorum/kvorum/"), count.Statements, count.Percent())
+		text += fmt.Sprintf("| %s | %d | %.1f %% |\n",
+			strings.TrimPrefix(name, "github.com/kvorum/kvorum/"), count.Statements, count.Percent())
 	}
 	return text
 }

@@ -57,8 +57,9 @@ type Mutant struct {
 	// the mutant.
 	KilledBy string `json:"killed_by,omitempty"`
 
-	Tried     int     `json:"seeds_tried"`     // seeds that were run with the mutant
-	Undecided int     `json:"seeds_undecided"` // tried seeds without a verdict, for example because the simulator crashed
+	Tried int `json:"seeds_tried"` // seeds that were run with the mutant
+	// tried seeds without a verdict, for example because the simulator crashed
+	Undecided int     `json:"seeds_undecided"`
 	Unreached int     `json:"seeds_unreached"` // seeds that were skipped because they do not reach the mutant's change
 	CPU       float64 `json:"cpu_seconds"`     // CPU time of the seeds that were tried
 	// HuntCPU is CPU plus the time that the skipped seeds took without the mutant. It estimates how
@@ -119,7 +120,11 @@ func (c Checkout) Origin(ctx context.Context, flags string) Origin {
 		out, _ := exec.CommandContext(ctx, "git", append([]string{"-C", string(c)}, args...)...).Output()
 		return strings.TrimSpace(string(out))
 	}
-	o := Origin{time.Now().UTC().Format(time.DateOnly), cmp.Or(git("rev-parse", "--short=8", "HEAD"), "unknown"), strings.TrimSpace(flags)}
+	o := Origin{
+		time.Now().UTC().Format(time.DateOnly),
+		cmp.Or(git("rev-parse", "--short=8", "HEAD"), "unknown"),
+		strings.TrimSpace(flags),
+	}
 	if git("status", "--porcelain", "--", "*.go", "*.patch", "*go.mod") != "" {
 		o.Commit += "+"
 	}
@@ -147,7 +152,7 @@ func (c Checkout) Mutants() (map[string]Mutant, error) {
 	for _, m := range all {
 		before := latest[m.Name]
 		isNoWorse := rank(m) <= rank(before)
-		if m.Flags == "" && (isNoWorse || m.Commit != before.Commit) || m.Status() == Directed && isNoWorse {
+		if (m.Flags == "" && (isNoWorse || m.Commit != before.Commit)) || (m.Status() == Directed && isNoWorse) {
 			latest[m.Name] = m
 		}
 	}

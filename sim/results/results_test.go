@@ -27,7 +27,9 @@ func TestPagesAgreeWithTheData(t *testing.T) {
 func checkout(t *testing.T) Checkout {
 	root, patch := t.TempDir(), &fstest.MapFile{Data: []byte("--- a/x\n+++ b/x\n@@ -1 +1 @@\n-a\n+b\n")}
 	if err := os.CopyFS(root, fstest.MapFS{
-		readme: {Data: fmt.Appendf(nil, figures, 9, 9, 9, 9, 9)}, "sim/mutants/bug.patch": patch, "sim/mutants/harmless/fine.patch": patch,
+		readme:                            {Data: fmt.Appendf(nil, figures, 9, 9, 9, 9, 9)},
+		"sim/mutants/bug.patch":           patch,
+		"sim/mutants/harmless/fine.patch": patch,
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +58,14 @@ func TestOnlyDefaultSeedsCountAsKills(t *testing.T) {
 		{"b", "", "", "", Survived},
 		{"b", "", "", "TestIt", Directed},
 	} {
-		if err := c.AddMutant(Mutant{Name: "bug", Origin: Origin{Commit: step.commit, Flags: step.flags}, Oracle: step.oracle, KilledBy: step.test, Tried: 1}); err != nil {
+		err := c.AddMutant(Mutant{
+			Name:     "bug",
+			Origin:   Origin{Commit: step.commit, Flags: step.flags},
+			Oracle:   step.oracle,
+			KilledBy: step.test,
+			Tried:    1,
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		n := map[Status]int{step.want: 1}
@@ -69,7 +78,12 @@ func TestCampaignsAddUp(t *testing.T) {
 	c := checkout(t)
 	for _, campaign := range []Campaign{
 		{From: 11, To: 20, Verdicts: map[string]int{"good": 9, "failed": 1}, Failed: map[uint64]string{12: "exit"}},
-		{From: 1, To: 5, Verdicts: map[string]int{"good": 5}, Coverage: map[string]coverage.Count{"store": {Covered: 1, Statements: 4}}},
+		{
+			From:     1,
+			To:       5,
+			Verdicts: map[string]int{"good": 5},
+			Coverage: map[string]coverage.Count{"store": {Covered: 1, Statements: 4}},
+		},
 	} {
 		if err := c.AddCampaign(campaign); err != nil {
 			t.Fatal(err)

@@ -130,7 +130,8 @@ func (d faultDrawer) add(id string) *Fault {
 		f.At = 0
 	}
 	longest := d.Share(0.15, 0.45)
-	if f.Amount == time.Duration(f.For).Seconds() { // Amount is the length of a stall, so shorten it together with the fault
+	// Amount is the length of a stall, so shorten it together with the fault
+	if f.Amount == time.Duration(f.For).Seconds() {
 		f.Amount = min(f.Amount, time.Duration(longest).Seconds())
 	}
 	f.For = min(f.For, longest)

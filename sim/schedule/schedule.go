@@ -209,8 +209,9 @@ func Read(r io.Reader) (*Schedule, error) {
 	if s.Version != Version {
 		return nil, fmt.Errorf("schedule: version %d, this program reads version %d", s.Version, Version)
 	}
-	if s.Workload.Begin < 0 || s.Workload.Begin > 0 && s.Workload.Begin >= s.Duration {
-		return nil, fmt.Errorf("schedule: the clients begin at %s, and all is over at %s: let them begin before", s.Workload.Begin, s.Duration)
+	if s.Workload.Begin < 0 || (s.Workload.Begin > 0 && s.Workload.Begin >= s.Duration) {
+		return nil, fmt.Errorf("schedule: the clients begin at %s, and all is over at %s: let them begin before",
+			s.Workload.Begin, s.Duration)
 	}
 	s.Workload.Clients, s.Workload.Keys = cmp.Or(s.Workload.Clients, defaultClients), cmp.Or(s.Workload.Keys, 12)
 	return &s, nil

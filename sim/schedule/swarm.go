@@ -55,7 +55,8 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	s.Workload = drawWorkload(draw, s, d)
 	if d.Shards == 0 && s.Shards == 2 && slices.ContainsFunc(s.Workload.ApplicationFeatures(), spansShards) {
 		s.Shards, s.Workload.Keys = manyShards, max(manyShards, s.Workload.Keys)
-		s.Duration = cmp.Or(Duration(d.Duration), max(s.Duration*2/3, Duration(8*time.Second))) // a shorter run offsets the CPU cost of the extra shard
+		// a shorter run offsets the CPU cost of the extra shard
+		s.Duration = cmp.Or(Duration(d.Duration), max(s.Duration*2/3, Duration(8*time.Second)))
 	}
 	if draw.IntN(3) == 0 {
 		s.Skew = (&Drawer{draw, s}).Between(100*time.Millisecond, time.Hour)

@@ -14,7 +14,15 @@ import (
 
 // someFault uses all methods of Drawer.
 func someFault(id string, d *Drawer) (Fault, bool) {
-	return Fault{ID: id, For: d.Between(time.Millisecond, 10*time.Second), Nodes: d.OneNode(), Bytes: d.Count(1, 1000), Amount: d.Float64(), Mode: d.Of("a", "b"), On: &Event{Kind: "log", Node: d.NodeName(), Count: 1}}, id != "unknown"
+	return Fault{
+		ID:     id,
+		For:    d.Between(time.Millisecond, 10*time.Second),
+		Nodes:  d.OneNode(),
+		Bytes:  d.Count(1, 1000),
+		Amount: d.Float64(),
+		Mode:   d.Of("a", "b"),
+		On:     &Event{Kind: "log", Node: d.NodeName(), Count: 1},
+	}, id != "unknown"
 }
 
 func classesOf(n int) (ids []string) {
@@ -37,7 +45,7 @@ func TestDrawnFaultsVaryAndFitTheRun(t *testing.T) {
 		}
 		for i, f := range s.Faults {
 			count[f.ID]++
-			if f.For > s.Duration/2 || f.At >= s.Duration || i > 0 && f.At < s.Faults[i-1].At {
+			if f.For > s.Duration/2 || f.At >= s.Duration || (i > 0 && f.At < s.Faults[i-1].At) {
 				t.Errorf("seed %d of %s: fault %d is %+v", seed, s.Duration, i, f)
 			}
 		}
@@ -83,19 +91,20 @@ func TestScheduleIsReadAsWritten(t *testing.T) {
 func TestDrawnNodesExist(t *testing.T) {
 	for seed := range uint64(200) {
 		s := Draw(seed, Defaults{Shards: 1 + int(seed%3), Nodes: 1 + 2*int(seed%3)}, someFault)
-		Draw(seed, Defaults{Classes: []string{"x"}, All: true, Shards: s.Shards, Nodes: s.Nodes}, func(_ string, d *Drawer) (Fault, bool) {
-			all := s.Nodes
-			if n := len(d.SomeNodes()); n < 1 || n >= all && all > 1 {
-				t.Errorf("some nodes: %d of %d", n, all)
-			}
-			if pair := d.Pair(); len(pair) != min(2, all) || len(pair) == 2 && pair[0] == pair[1] {
-				t.Errorf("pair: %v", pair)
-			}
-			if n := d.Count(5, 10); n < 5 || n > 10 {
-				t.Errorf("count: %d", n)
-			}
-			return Fault{}, false
-		})
+		Draw(seed, Defaults{Classes: []string{"x"}, All: true, Shards: s.Shards, Nodes: s.Nodes},
+			func(_ string, d *Drawer) (Fault, bool) {
+				all := s.Nodes
+				if n := len(d.SomeNodes()); n < 1 || (n >= all && all > 1) {
+					t.Errorf("some nodes: %d of %d", n, all)
+				}
+				if pair := d.Pair(); len(pair) != min(2, all) || (len(pair) == 2 && pair[0] == pair[1]) {
+					t.Errorf("pair: %v", pair)
+				}
+				if n := d.Count(5, 10); n < 5 || n > 10 {
+					t.Errorf("count: %d", n)
+				}
+				return Fault{}, false
+			})
 	}
 }
 

@@ -75,7 +75,9 @@ func (s *Schedule) suitFeatures(draw *rand.Rand) {
 		s.Flags = append(s.Flags, "--secret-file="+SecretFile)
 	}
 	if s.Workload.Has(workload.FeatureBulk) {
-		s.Flags = slices.DeleteFunc(s.Flags, func(f string) bool { return strings.HasPrefix(f, "--batch-") || strings.HasPrefix(f, "--queue-") })
+		s.Flags = slices.DeleteFunc(s.Flags, func(f string) bool {
+			return strings.HasPrefix(f, "--batch-") || strings.HasPrefix(f, "--queue-")
+		})
 	}
 	if s.Workload.Has(workload.FeatureEvents) && s.Flag("watch-history-bytes") == "" && draw.IntN(2) == 0 {
 		s.Flags = append(s.Flags, "--watch-history-bytes=2048")
@@ -90,5 +92,7 @@ func (w Workload) Has(feature string) bool { return slices.Contains(w.Features, 
 
 // ApplicationFeatures returns the features of the workload that run their own clients.
 func (w Workload) ApplicationFeatures() []workload.Feature {
-	return slices.DeleteFunc(workload.Features(), func(f workload.Feature) bool { return !f.IsApplication() || !w.Has(f.Name) })
+	return slices.DeleteFunc(workload.Features(), func(f workload.Feature) bool {
+		return !f.IsApplication() || !w.Has(f.Name)
+	})
 }

@@ -38,7 +38,7 @@ func (s *Schedule) IsNonVoting(node string) bool { return slices.Contains(s.NonV
 func (d *Drawer) WholeZone() (names []string) {
 	s, one := d.Schedule, d.NodeName()
 	for i := range s.Nodes + s.Spares {
-		if name := NodeName(i); name == one || s.ZoneOf(one) != "" && s.ZoneOf(name) == s.ZoneOf(one) {
+		if name := NodeName(i); name == one || (s.ZoneOf(one) != "" && s.ZoneOf(name) == s.ZoneOf(one)) {
 			names = append(names, name)
 		}
 	}

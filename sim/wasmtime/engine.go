@@ -118,7 +118,9 @@ func (p *program) load(binary []byte) error {
 			return nil
 		}
 	}
-	if err := failure(C.wasmtime_module_new(p.engine.engine, (*C.uint8_t)(&binary[0]), C.size_t(len(binary)), &p.module), nil); err != nil {
+	err := failure(C.wasmtime_module_new(p.engine.engine, (*C.uint8_t)(&binary[0]), C.size_t(len(binary)), &p.module),
+		nil)
+	if err != nil {
 		return fmt.Errorf("compile the simulated program: %w", err)
 	}
 	if cached != "" {

@@ -32,12 +32,18 @@ func TestEnginesGiveTheSameRuns(t *testing.T) {
 	}
 	const seed = 1
 	s := lab.Draw(seed, d)
-	s.Faults = append(s.Faults, schedule.Fault{ID: "kill", At: schedule.Duration(2500 * time.Millisecond), For: schedule.Duration(time.Second), Nodes: []string{"n1", "n2"}})
+	s.Faults = append(s.Faults, schedule.Fault{
+		ID:    "kill",
+		At:    schedule.Duration(2500 * time.Millisecond),
+		For:   schedule.Duration(time.Second),
+		Nodes: []string{"n1", "n2"},
+	})
 	wazero, wasmtime := labs[0].Run(t.Context(), s, cluster.Options{}), labs[1].Run(t.Context(), s, cluster.Options{})
 	if wazero.Fired["kill"] == 0 {
 		t.Errorf("seed %d: nobody was killed", seed)
 	}
 	if wazero.Records < 10_000 || wazero.Trace != wasmtime.Trace || wazero.Memory != wasmtime.Memory {
-		t.Errorf("seed %d: wazero %d records, trace %s, memory %s; wasmtime %d, %s, %s", seed, wazero.Records, wazero.Trace, wazero.Memory, wasmtime.Records, wasmtime.Trace, wasmtime.Memory)
+		t.Errorf("seed %d: wazero %d records, trace %s, memory %s; wasmtime %d, %s, %s",
+			seed, wazero.Records, wazero.Trace, wazero.Memory, wasmtime.Records, wasmtime.Trace, wasmtime.Memory)
 	}
 }

@@ -43,7 +43,8 @@ func TestCompiledCodeIsCached(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.Run(t.Context(), nil); err == nil || errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "_start") {
+		if err := p.Run(t.Context(), nil); err == nil || errors.Is(err, os.ErrNotExist) ||
+			!strings.Contains(err.Error(), "_start") {
 			t.Fatalf("a program without a start ended with %v", err)
 		}
 		kept, err := filepath.Glob(filepath.Join(directory, version, "*"))

@@ -30,7 +30,9 @@ func TestNoProgressCancelsTheContext(t *testing.T) {
 		if took := time.Since(start); took != 2*(limit-time.Second)+limit {
 			t.Errorf("cancelled after %v", took)
 		}
-		if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) || err.Error() != "no answer within 3s: context deadline exceeded" {
+		err := context.Cause(ctx)
+		if !errors.Is(err, context.DeadlineExceeded) ||
+			err.Error() != "no answer within 3s: context deadline exceeded" {
 			t.Errorf("the cause is %v", err)
 		}
 	})

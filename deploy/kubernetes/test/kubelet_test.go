@@ -36,10 +36,17 @@ type kubelet struct {
 }
 
 func newKubelet(t *testing.T) *kubelet {
-	k := &kubelet{manifests: readManifests(t), t: t, id: fmt.Sprint("kvorum-pods-", os.Getpid()), directory: t.TempDir(), pods: map[string]netip.Addr{}}
+	k := &kubelet{
+		manifests: readManifests(t),
+		t:         t,
+		id:        fmt.Sprint("kvorum-pods-", os.Getpid()),
+		directory: t.TempDir(),
+		pods:      map[string]netip.Addr{},
+	}
 	k.buildImage()
 	k.last = netip.AddrFrom4([4]byte{10, 244, byte(os.Getpid()), 1})
-	k.docker("network", "create", "--internal", "--subnet", netip.PrefixFrom(k.last, 24).Masked().String(), "--gateway", k.last.String(), k.id)
+	k.docker("network", "create", "--internal", "--subnet", netip.PrefixFrom(k.last, 24).Masked().String(), "--gateway",
+		k.last.String(), k.id)
 	t.Cleanup(func() {
 		for name := range k.pods {
 			if t.Failed() {
@@ -50,7 +57,8 @@ func newKubelet(t *testing.T) *kubelet {
 		k.docker("network", "rm", k.id)
 	})
 	k.dns = startDNS(t, k.last)
-	k.write("resolv.conf", fmt.Sprintf("nameserver %s\nsearch %s svc.cluster.local cluster.local\noptions ndots:5\n", k.last, domain))
+	k.write("resolv.conf",
+		fmt.Sprintf("nameserver %s\nsearch %s svc.cluster.local cluster.local\noptions ndots:5\n", k.last, domain))
 	for name, content := range k.secret.Data {
 		k.write(filepath.Join(k.secret.Name, name), string(content))
 	}
@@ -85,12 +93,27 @@ func (k *kubelet) newAddress() netip.Addr {
 func (k *kubelet) run(name string, pod core.PodSpec, at netip.Addr) {
 	c, user := pod.Containers[0], pod.SecurityContext
 	args := []string{
-		"run", "--detach", "--name", k.container(name), "--hostname", name, "--network", k.id, "--ip", at.String(),
-		fmt.Sprintf("--user=%d:%d", *user.RunAsUser, *user.RunAsGroup), fmt.Sprint("--memory=", c.Resources.Limits.Memory().Value()),
-		"--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges", "--volume", k.directory + "/resolv.conf:/etc/resolv.conf:ro",
+		"run",
+		"--detach",
+		"--name",
+		k.container(name),
+		"--hostname",
+		name,
+		"--network",
+		k.id,
+		"--ip",
+		at.String(),
+		fmt.Sprintf("--user=%d:%d", *user.RunAsUser, *user.RunAsGroup),
+		fmt.Sprint("--memory=", c.Resources.Limits.Memory().Value()),
+		"--read-only",
+		"--cap-drop=ALL",
+		"--security-opt=no-new-privileges",
+		"--volume",
+		k.directory + "/resolv.conf:/etc/resolv.conf:ro",
 	}
 	for _, mount := range c.VolumeMounts {
-		args = append(args, "--mount", fmt.Sprintf("type=bind,src=%s,dst=%s,ro=%t", k.volume(name, pod, mount.Name), mount.MountPath, mount.ReadOnly))
+		args = append(args, "--mount", fmt.Sprintf("type=bind,src=%s,dst=%s,ro=%t",
+			k.volume(name, pod, mount.Name), mount.MountPath, mount.ReadOnly))
 	}
 	var references []string
 	for _, variable := range c.Env {
@@ -98,7 +121,8 @@ func (k *kubelet) run(name string, pod core.PodSpec, at netip.Addr) {
 		if variable.ValueFrom != nil {
 			value = fieldsOf(name)[variable.ValueFrom.FieldRef.FieldPath]
 		}
-		args, references = append(args, "--env", variable.Name+"="+value), append(references, "$("+variable.Name+")", value)
+		args, references = append(args, "--env",
+			variable.Name+"="+value), append(references, "$("+variable.Name+")", value)
 	}
 	args = append(args, k.id)
 	for _, arg := range c.Args {
@@ -111,7 +135,11 @@ func (k *kubelet) run(name string, pod core.PodSpec, at netip.Addr) {
 // fieldsOf is the downward API. The first three nodes have a zone each, all other pods have none.
 func fieldsOf(pod string) map[string]string {
 	zones := map[string]string{"kvorum-0": "a", "kvorum-1": "b", "kvorum-2": "c"}
-	return map[string]string{"metadata.name": pod, "metadata.namespace": namespace, "metadata.labels['topology.kubernetes.io/zone']": zones[pod]}
+	return map[string]string{
+		"metadata.name":      pod,
+		"metadata.namespace": namespace,
+		"metadata.labels['topology.kubernetes.io/zone']": zones[pod],
+	}
 }
 
 // volume returns the directory of a secret or a claim. A new claim looks like a new file system.
@@ -172,7 +200,8 @@ func (k *kubelet) probe(pod string, probes ...*core.Probe) error {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	for _, p := range probes {
 		client := http.Client{Transport: transport, Timeout: time.Duration(p.TimeoutSeconds) * time.Second}
-		reply, err := client.Get(fmt.Sprintf("%s://%s:%d%s", p.HTTPGet.Scheme, k.pods[pod], portOf(k.node(), p.HTTPGet.Port), p.HTTPGet.Path))
+		reply, err := client.Get(fmt.Sprintf("%s://%s:%d%s",
+			p.HTTPGet.Scheme, k.pods[pod], portOf(k.node(), p.HTTPGet.Port), p.HTTPGet.Path))
 		if err != nil {
 			return err
 		}

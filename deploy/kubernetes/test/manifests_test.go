@@ -63,12 +63,16 @@ func readManifests(t *testing.T) (m manifests) {
 func TestManifestsFitTogether(t *testing.T) {
 	m := readManifests(t)
 	nodes := m.nodes.Spec
-	selectors := []labels.Set{nodes.Selector.MatchLabels, m.service.Spec.Selector, m.headless.Spec.Selector, m.budget.Spec.Selector.MatchLabels}
+	selectors := []labels.Set{
+		nodes.Selector.MatchLabels, m.service.Spec.Selector, m.headless.Spec.Selector,
+		m.budget.Spec.Selector.MatchLabels,
+	}
 	for _, spread := range nodes.Template.Spec.TopologySpreadConstraints {
 		selectors = append(selectors, spread.LabelSelector.MatchLabels)
 	}
 	for _, set := range selectors {
-		if s := set.AsSelector(); !s.Matches(labels.Set(nodes.Template.Labels)) || s.Matches(labels.Set(m.init.Spec.Template.Labels)) {
+		s := set.AsSelector()
+		if !s.Matches(labels.Set(nodes.Template.Labels)) || s.Matches(labels.Set(m.init.Spec.Template.Labels)) {
 			t.Errorf("%q must select the nodes, and not the job", set)
 		}
 	}
@@ -78,7 +82,8 @@ func TestManifestsFitTogether(t *testing.T) {
 		}
 	}
 	// The test in containers assumes these.
-	if nodes.ServiceName != m.headless.Name || m.headless.Spec.ClusterIP != core.ClusterIPNone || !m.headless.Spec.PublishNotReadyAddresses {
+	if nodes.ServiceName != m.headless.Name || m.headless.Spec.ClusterIP != core.ClusterIPNone ||
+		!m.headless.Spec.PublishNotReadyAddresses {
 		t.Error("pods must have names before they are ready")
 	}
 	if nodes.PodManagementPolicy != apps.ParallelPodManagement || m.budget.Spec.MaxUnavailable.String() != "1" {

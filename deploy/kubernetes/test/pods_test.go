@@ -121,7 +121,9 @@ func (c *cluster) add(pod string) {
 
 func (c *cluster) awaitReady(pods ...string) {
 	for _, pod := range pods {
-		c.await(pod+" to be ready", func() error { return c.probe(pod, c.node().StartupProbe, c.node().ReadinessProbe) })
+		c.await(pod+" to be ready", func() error {
+			return c.probe(pod, c.node().StartupProbe, c.node().ReadinessProbe)
+		})
 	}
 }
 

@@ -57,8 +57,10 @@ func LoadState(path string, asLines bool, lanes int) (State, error) {
 	case err != nil:
 		return state, fmt.Errorf("progress file %s: %w; remove it to start anew", path, err)
 	case state.AsLines != asLines:
-		return state, fmt.Errorf("progress file %s was written by an import with --lines=%v; remove it to start anew", path, state.AsLines)
-	case state.ImportID == "" || state.Offset < 0 || state.HeadBytes < 0 || state.HeadBytes > min(headBytes, state.Offset):
+		return state, fmt.Errorf("progress file %s was written by an import with --lines=%v; remove it to start anew",
+			path, state.AsLines)
+	case state.ImportID == "" || state.Offset < 0 || state.HeadBytes < 0 ||
+		state.HeadBytes > min(headBytes, state.Offset):
 		return state, fmt.Errorf("progress file %s is damaged; remove it to start anew", path)
 	}
 	if age := time.Since(state.Since); age > sameKeysFor || age < 0 || state.Lanes < 1 {
@@ -87,7 +89,9 @@ func (s State) checkCluster(ctx context.Context, kv *client.Client, path string)
 	}
 	_, err := kv.Get(ctx, s.ImportID)
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == wire.CodeWrongCluster {
-		return fmt.Errorf("progress file %s is of an import into another cluster; check --endpoint, or remove the file to start anew", path)
+		return fmt.Errorf(
+			"progress file %s is of an import into another cluster; check --endpoint, or remove the file to start anew",
+			path)
 	}
 	return nil
 }

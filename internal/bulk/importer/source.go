@@ -68,10 +68,12 @@ func (s *source) resume(state State) error {
 	}
 	s.keep(head)
 	if _, sum := s.headSum(state.HeadBytes); sum != state.HeadSum {
-		return errors.New("the file does not begin as the one that the progress file was written for: remove the progress file to start anew")
+		return errors.New("the file does not begin as the one that the progress file was written for: " +
+			"remove the progress file to start anew")
 	}
 	if _, err := io.CopyN(io.Discard, s.in, state.Offset-state.HeadBytes); err != nil {
-		return fmt.Errorf("the file is shorter than what the progress file says was imported: is it another file? %w", err)
+		return fmt.Errorf("the file is shorter than what the progress file says was imported: is it another file? %w",
+			err)
 	}
 	s.number, s.offset = state.Line, state.Offset
 	return nil
@@ -91,7 +93,8 @@ func (s *source) next() (importLine, error) {
 		text := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte("\n")), []byte("\r"))
 		if s.number == 1 {
 			if isUTF16(text) {
-				return importLine{}, errors.New("the file is UTF-16, as some Windows programs write it: make it UTF-8 first, with iconv -f UTF-16 -t UTF-8")
+				return importLine{}, errors.New("the file is UTF-16, as some Windows programs write it: " +
+					"make it UTF-8 first, with iconv -f UTF-16 -t UTF-8")
 			}
 			// The byte order mark belongs to the file, not to its first key.
 			text = bytes.TrimPrefix(text, []byte("\ufeff"))
@@ -106,7 +109,8 @@ func (s *source) next() (importLine, error) {
 
 // isUTF16 reports whether a text whose first character is ASCII is encoded in UTF-16.
 func isUTF16(text []byte) bool {
-	return len(text) > 3 && (text[0] == 0xff && text[1] == 0xfe && text[3] == 0 || text[0] == 0xfe && text[1] == 0xff && text[2] == 0)
+	return len(text) > 3 &&
+		((text[0] == 0xff && text[1] == 0xfe && text[3] == 0) || (text[0] == 0xfe && text[1] == 0xff && text[2] == 0))
 }
 
 func (s *source) parse(line importLine, text []byte) (importLine, error) {
@@ -128,7 +132,9 @@ func (s *source) parse(line importLine, text []byte) (importLine, error) {
 	case len(line.key) == 0:
 		return line, &badLine{"no key"}
 	case len(line.key) > wire.MaxKeyBytes:
-		return line, &badLine{fmt.Sprintf("the key has %d bytes, at most %d are allowed", len(line.key), wire.MaxKeyBytes)}
+		return line, &badLine{
+			fmt.Sprintf("the key has %d bytes, at most %d are allowed", len(line.key), wire.MaxKeyBytes),
+		}
 	}
 	return line, nil
 }
@@ -140,7 +146,8 @@ func (s *source) readLine() ([]byte, error) {
 		part, err := s.in.ReadSlice('\n')
 		line = append(line, part...)
 		if len(line) > maxImportLine {
-			return nil, fmt.Errorf("line %d is longer than %d bytes: is this a file of lines?", s.number+1, maxImportLine)
+			return nil, fmt.Errorf("line %d is longer than %d bytes: is this a file of lines?",
+				s.number+1, maxImportLine)
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {
 			continue

@@ -37,11 +37,13 @@ func TestByteOrderMarkIsSkipped(t *testing.T) {
 		t.Errorf("%+v %v", line, err)
 	}
 	for _, text := range []string{"\xff\xfea\x00\r\x00\n\x00", "\xfe\xff\x00a\x00\n"} {
-		if _, err := newSource(strings.NewReader(text), true).next(); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		_, err := newSource(strings.NewReader(text), true).next()
+		if err == nil || !strings.Contains(err.Error(), "UTF-16") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	if line, err := newSource(strings.NewReader("\xff\xfeab\n"), true).next(); err != nil || string(line.key) != "\xff\xfeab" {
+	if line, err := newSource(strings.NewReader("\xff\xfeab\n"), true).next(); err != nil ||
+		string(line.key) != "\xff\xfeab" {
 		t.Errorf("bytes that are no text: %q %v", line.key, err)
 	}
 }

@@ -37,7 +37,7 @@ func (j *Job) sayWhyItWaits(ctx context.Context, result wire.BatchResult, err er
 	case wire.CodeIdempotencyFull:
 		reason, lasting = reason+" (or see --no-idempotency-keys)", true
 	}
-	if reason == "" || ctx.Err() != nil || !lasting && since < explainWaitAfter {
+	if reason == "" || ctx.Err() != nil || (!lasting && since < explainWaitAfter) {
 		// An interrupted request says nothing about the state of the servers.
 		return
 	}

@@ -139,7 +139,9 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 // cause is the first failure among these lines that switching to another idempotency key does not
 // fix. It is the informative failure, because later results may say only that an earlier line is
 // missing.
-func (w *importWorker) sortResults(lines []importLine, results []wire.BatchResult) (again []importLine, cause wire.BatchResult) {
+func (w *importWorker) sortResults(
+	lines []importLine, results []wire.BatchResult,
+) (again []importLine, cause wire.BatchResult) {
 	for i, line := range lines {
 		r := results[i]
 		switch {
@@ -173,7 +175,8 @@ func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
 	switch r.Problem.Code {
 	case wire.CodeIdempotencyFull:
 		line.ownKey, w.ownKeys = true, time.Now().Add(ownKeysFor)
-	case wire.CodeIdempotencyGap: // the previous line in the same slot was refused, perhaps because the space was used up
+	case wire.CodeIdempotencyGap:
+		// the previous line in the same slot was refused, perhaps because the space was used up
 		line.ownKey = time.Now().Before(w.ownKeys)
 	}
 	return line
@@ -187,7 +190,13 @@ func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.Bat
 	}
 	operations := make([]wire.BatchOperation, len(lines))
 	for i, line := range lines {
-		operations[i] = wire.BatchOperation{Op: "put", Key: line.key, Value: line.value, TTL: line.ttl, ExpiresAt: line.deadline}
+		operations[i] = wire.BatchOperation{
+			Op:        "put",
+			Key:       line.key,
+			Value:     line.value,
+			TTL:       line.ttl,
+			ExpiresAt: line.deadline,
+		}
 		if w.job.options.IdempotencyKeys {
 			operations[i].IdempotencyKey, operations[i].IdempotencyNumber = w.idempotencyKey(line)
 		}

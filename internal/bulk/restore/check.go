@@ -20,10 +20,12 @@ import (
 func (j *Job) checkUndisturbed(ctx context.Context) error {
 	err := j.kv.PrepareRestore(ctx, j.baseRevision)
 	if errors.Is(err, client.ErrConflict) {
-		return fmt.Errorf("a client wrote to the cluster during the restore (%s): restore into a new cluster", j.describeWrites(ctx))
+		return fmt.Errorf("a client wrote to the cluster during the restore (%s): restore into a new cluster",
+			j.describeWrites(ctx))
 	}
 	if err != nil {
-		return fmt.Errorf("all keys are stored, but it is unknown whether a client wrote meanwhile; run the same command again to find out: %w", err)
+		return fmt.Errorf("all keys are stored, but it is unknown whether a client wrote meanwhile; "+
+			"run the same command again to find out: %w", err)
 	}
 	return nil
 }
@@ -37,7 +39,8 @@ func (j *Job) describeWrites(ctx context.Context) string {
 		if err != nil {
 			return err
 		}
-		return bulk.ReadEntries(now, j.options.NewMeter("looking for other writes", "keys checked", -1), func(entry wire.Entry) {
+		return bulk.ReadEntries(now, j.options.NewMeter("looking for other writes", "keys checked",
+			-1), func(entry wire.Entry) {
 			if entry.Revision <= j.baseRevision {
 				return
 			}

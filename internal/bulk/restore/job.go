@@ -53,12 +53,14 @@ func NewJob(kv *client.Client, backup *archive.Reader, options Options) *Job {
 func (j *Job) Prepare(ctx context.Context) (err error) {
 	backup := j.backup
 	if backup.Header.Loss.IsPartial() && !j.options.Partial {
-		return errors.New("the backup is partial: give --partial to restore it without the missing keys; nothing was restored")
+		return errors.New(
+			"the backup is partial: give --partial to restore it without the missing keys; nothing was restored")
 	}
 	if err := j.checkTokenNames(ctx, backup.Header.Tokens); err != nil {
 		return err
 	}
-	if j.baseRevision, err = baseRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.options.RevisionsAbove); err != nil {
+	j.baseRevision, err = baseRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.options.RevisionsAbove)
+	if err != nil {
 		return err
 	}
 	awaitClock(ctx, j.baseRevision)
@@ -73,7 +75,8 @@ func (j *Job) checkTokenNames(ctx context.Context, tokens []wire.Token) error {
 	present, err := j.kv.Tokens(ctx)
 	for _, other := range present {
 		if slices.ContainsFunc(tokens, func(t wire.Token) bool { return t.Name == other.Name && t.ID != other.ID }) {
-			return fmt.Errorf("the cluster and the backup have different tokens named %q: revoke the cluster's with 'kvorum token revoke'; nothing was restored", other.Name)
+			return fmt.Errorf("the cluster and the backup have different tokens named %q: "+
+				"revoke the cluster's with 'kvorum token revoke'; nothing was restored", other.Name)
 		}
 	}
 	return err
@@ -131,7 +134,9 @@ func (j *Job) storeKeys(ctx context.Context, in io.Reader, size int64, sha256 st
 }
 
 // feed reads the backup and passes its keys on in batches.
-func (j *Job) feed(ctx context.Context, in io.Reader, sha256 string, batches chan<- []wire.BatchOperation, show func(offset int64)) (int64, error) {
+func (j *Job) feed(
+	ctx context.Context, in io.Reader, sha256 string, batches chan<- []wire.BatchOperation, show func(offset int64),
+) (int64, error) {
 	r, err := archive.NewReader(in)
 	if err != nil {
 		return 0, err
@@ -158,13 +163,22 @@ func (j *Job) feed(ctx context.Context, in io.Reader, sha256 string, batches cha
 		if err != nil {
 			return r.Bytes(), err
 		}
-		if size += len(entry.Key) + len(entry.Value); len(batch) == restoreBatch || (len(batch) > 0 && size > bulk.BatchBytes) {
+		size += len(entry.Key) + len(entry.Value)
+		if len(batch) == restoreBatch || (len(batch) > 0 && size > bulk.BatchBytes) {
 			if err := send(); err != nil {
 				return r.Bytes(), err
 			}
 			size = len(entry.Key) + len(entry.Value)
 		}
-		batch = append(batch, wire.BatchOperation{Op: "restore", Key: entry.Key, Value: entry.Value, TTL: entry.TTL, ExpiresAt: entry.ExpiresAt, Revision: entry.Revision, BaseRevision: j.baseRevision})
+		batch = append(batch, wire.BatchOperation{
+			Op:           "restore",
+			Key:          entry.Key,
+			Value:        entry.Value,
+			TTL:          entry.TTL,
+			ExpiresAt:    entry.ExpiresAt,
+			Revision:     entry.Revision,
+			BaseRevision: j.baseRevision,
+		})
 		if time.Since(shown) > bulk.MeterPause {
 			shown = time.Now()
 			show(r.Bytes())
@@ -204,7 +218,8 @@ func (j *Job) store(ctx context.Context, left []wire.BatchOperation) error {
 			return context.Cause(ctx)
 		}
 		if time.Since(progress) > j.options.RetryFor {
-			return fmt.Errorf("nothing could be stored for %s; run the same command again to go on: %s", j.options.RetryFor, reason)
+			return fmt.Errorf("nothing could be stored for %s; run the same command again to go on: %s",
+				j.options.RetryFor, reason)
 		}
 		if len(left) > 0 {
 			bulk.BackOff(ctx, round)
@@ -215,7 +230,9 @@ func (j *Job) store(ctx context.Context, left []wire.BatchOperation) error {
 
 // sort returns the keys that must be sent again, and why. refused is the error for a key that
 // cannot be stored.
-func (j *Job) sort(batch []wire.BatchOperation, results []wire.BatchResult) (again []wire.BatchOperation, reason string, refused error) {
+func (j *Job) sort(
+	batch []wire.BatchOperation, results []wire.BatchResult,
+) (again []wire.BatchOperation, reason string, refused error) {
 	for i, operation := range batch {
 		r := results[i]
 		switch {

@@ -22,7 +22,8 @@ import (
 const toleratedClockSkew = time.Minute
 
 // ErrRevisionsTooHigh means that new revisions would exceed wire.MaxBaseRevision.
-var ErrRevisionsTooHigh = errors.New("revisions would get too high for JavaScript: give a lower --revisions-above, or move the keys with 'kvorum import', which gives new revisions")
+var ErrRevisionsTooHigh = errors.New("revisions would get too high for JavaScript: give a lower --revisions-above, " +
+	"or move the keys with 'kvorum import', which gives new revisions")
 
 // baseRevisionFor returns the revision from which the restored cluster counts. above is the
 // operator's lower bound; 0: none. The lowest bits come from the backup's checksum, so that an
@@ -42,7 +43,8 @@ func baseRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 		return 0, ErrRevisionsTooHigh
 	}
 	if above == 0 && (clock <= header.HighestRevision || now.Add(toleratedClockSkew).Before(header.Time)) {
-		return 0, fmt.Errorf("this machine's clock (%s) does not fit the backup (%s, revisions up to %d), so fencing tokens could repeat: correct the clock, or give --revisions-above; nothing was restored",
+		return 0, fmt.Errorf("this machine's clock (%s) does not fit the backup (%s, revisions up to %d), "+
+			"so fencing tokens could repeat: correct the clock, or give --revisions-above; nothing was restored",
 			now.UTC().Format(time.RFC3339), header.Time.Format(time.RFC3339), header.HighestRevision)
 	}
 	return lowest + (sum-lowest)%store.RestoreStep, nil

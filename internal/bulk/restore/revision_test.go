@@ -22,9 +22,11 @@ func TestEachRestoreExceedsAllEarlierRevisions(t *testing.T) {
 			if !isSame {
 				backup = archive.Header{Time: time.Now(), HighestRevision: highest}
 			}
-			revision, err := baseRevisionFor(&backup, fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, backup))), time.Now(), 0)
+			revision, err := baseRevisionFor(&backup, fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, backup))),
+				time.Now(), 0)
 			if err != nil || revision < highest || store.Revision(revision).Continues(last) != isSame {
-				t.Fatalf("restore %d counts from %d, the one before from %d up to %d: %v", i, revision, last, highest, err)
+				t.Fatalf("restore %d counts from %d, the one before from %d up to %d: %v",
+					i, revision, last, highest, err)
 			}
 			awaitClock(t.Context(), revision)
 			time.Sleep(2 * time.Millisecond)
@@ -48,8 +50,10 @@ func TestRestoreNeedsClockOrLowerBound(t *testing.T) {
 		"revisions are ahead, bound": {1, 3e15, 1, false},
 		"bound is too high":          {1, 7, 1 << 53, true},
 	} {
-		revision, err := baseRevisionFor(&archive.Header{Time: taken, HighestRevision: c.highest}, "0123456789", taken.AddDate(c.years, 0, 0), c.above)
-		if (err != nil) != c.isRefused || err == nil && (revision < max(c.highest, c.above) || revision > wire.MaxBaseRevision) {
+		revision, err := baseRevisionFor(&archive.Header{Time: taken, HighestRevision: c.highest}, "0123456789",
+			taken.AddDate(c.years, 0, 0), c.above)
+		if (err != nil) != c.isRefused ||
+			(err == nil && (revision < max(c.highest, c.above) || revision > wire.MaxBaseRevision)) {
 			t.Errorf("%s: %d, %v", name, revision, err)
 		}
 	}

@@ -22,7 +22,8 @@ func mustBeForeign(t *testing.T, c *client.Client, key, value string) {
 	t.Helper()
 	item, err := c.Get(t.Context(), key)
 	if err != nil || string(item.Value) != value || item.ExpiresIn != 0 {
-		t.Errorf("%s is %.20q and expires in %s, want %q without expiry: %v", key, item.Value, item.ExpiresIn, value, err)
+		t.Errorf("%s is %.20q and expires in %s, want %q without expiry: %v",
+			key, item.Value, item.ExpiresIn, value, err)
 	}
 }
 
@@ -58,13 +59,20 @@ func TestLostKeysAreReportedAndLeftAlone(t *testing.T) {
 	c, ctx := connect(t), t.Context()
 	other := grant(t, c)
 	for name, take := range map[string]func(key string) error{
-		"deleted":       func(key string) error { _, err := c.Delete(ctx, key); return err },
-		"written":       func(key string) error { _, err := c.Put(ctx, key, []byte("x")); return err },
+		"deleted": func(key string) error {
+			_, err := c.Delete(ctx, key)
+			return err
+		},
+		"written": func(key string) error {
+			_, err := c.Put(ctx, key, []byte("x"))
+			return err
+		},
 		"another lease": func(key string) error { return other.Put(ctx, key, []byte("x")) },
 	} {
 		for _, asked := range []bool{true, false} {
 			l, key := grant(t, c), fmt.Sprint(name, asked)
-			if err := errors.Join(l.Put(ctx, key, []byte("x")), l.Put(ctx, "kept", []byte("x")), take(key)); err != nil {
+			err := errors.Join(l.Put(ctx, key, []byte("x")), l.Put(ctx, "kept", []byte("x")), take(key))
+			if err != nil {
 				t.Fatal(err)
 			}
 			before, _ := c.Get(ctx, key)
@@ -107,7 +115,8 @@ type losingConn struct {
 }
 
 func (c *losingConn) Write(b []byte) (int, error) {
-	if path := c.loser.path.Load(); path != nil && bytes.HasPrefix(b, []byte("POST "+*path)) && c.loser.path.CompareAndSwap(path, nil) {
+	path := c.loser.path.Load()
+	if path != nil && bytes.HasPrefix(b, []byte("POST "+*path)) && c.loser.path.CompareAndSwap(path, nil) {
 		c.loses.Store(true)
 	}
 	return c.Conn.Write(b)
@@ -130,14 +139,19 @@ func TestLostRepliesLoseNoKeys(t *testing.T) {
 		for _, path := range []string{"/v1/txn", "/v1/kv/", "/v1/batch"} {
 			t.Run(name+path, func(t *testing.T) {
 				var replies replyLoser
-				c := testcluster.Connect(t, client.Config{Endpoints: []string{url}, Dial: replies.dial, Retry: client.RetryPolicy{MaxAttempts: attempts}})
+				c := testcluster.Connect(t, client.Config{
+					Endpoints: []string{url},
+					Dial:      replies.dial,
+					Retry:     client.RetryPolicy{MaxAttempts: attempts},
+				})
 				l := grant(t, c)
 				check := func(err error) (again bool) {
 					t.Helper()
 					if replies.path.Load() != nil {
 						t.Fatal("no reply was lost")
 					}
-					if again = attempts == 1; again != errors.Is(err, client.ErrUnknownOutcome) || !again && err != nil {
+					again = attempts == 1
+					if again != errors.Is(err, client.ErrUnknownOutcome) || (!again && err != nil) {
 						t.Fatal(err)
 					}
 					return again
@@ -169,7 +183,11 @@ func TestLostRepliesLoseNoKeys(t *testing.T) {
 // TestKeyOfUnknownPutIsNotTouched: it may be somebody else's, even with the same value.
 func TestKeyOfUnknownPutIsNotTouched(t *testing.T) {
 	var replies replyLoser
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, Dial: replies.dial, Retry: client.RetryPolicy{MaxAttempts: 1}})
+	c := testcluster.Connect(t, client.Config{
+		Endpoints: []string{testcluster.Start(t)},
+		Dial:      replies.dial,
+		Retry:     client.RetryPolicy{MaxAttempts: 1},
+	})
 	l, ctx := grant(t, c), t.Context()
 	replies.lose("/v1/txn")
 	if err := l.Put(ctx, "k", []byte("x")); client.OutcomeOf(err) != wire.Unknown {

@@ -165,7 +165,10 @@ func testLockOfAnotherIsLeftAlone(t *testing.T) {
 		l    *lock.Lock
 		want bool
 	}{"first": {first, false}, "second": {second, true}} {
-		reply, err := c.Transact(t.Context(), wire.TransactionRequest{Compare: []wire.Comparison{test.l.Condition()}, Then: []wire.BatchOperation{{Op: "put", Key: []byte("b"), Value: []byte(name)}}})
+		reply, err := c.Transact(t.Context(), wire.TransactionRequest{
+			Compare: []wire.Comparison{test.l.Condition()},
+			Then:    []wire.BatchOperation{{Op: "put", Key: []byte("b"), Value: []byte(name)}},
+		})
 		if err != nil || reply.Succeeded != test.want {
 			t.Errorf("a transaction of the %s holder: %+v, %v", name, reply, err)
 		}
@@ -173,7 +176,8 @@ func testLockOfAnotherIsLeftAlone(t *testing.T) {
 	if err := second.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if third, err := lock.TryAcquire(t.Context(), c, "a", lock.Options{}); err != nil || third.Release(t.Context()) != nil {
+	if third, err := lock.TryAcquire(t.Context(), c, "a", lock.Options{}); err != nil ||
+		third.Release(t.Context()) != nil {
 		t.Errorf("after the release: %v", err)
 	}
 }

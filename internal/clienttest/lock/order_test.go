@@ -28,10 +28,13 @@ func (c slowConn) Write(p []byte) (int, error) {
 
 // connectFrom returns a client whose requests arrive after a delay.
 func connectFrom(t *testing.T, cluster client.Config, delay time.Duration) *client.Client {
-	return testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := cluster.Dial(ctx, address)
-		return slowConn{conn, delay}, err
-	}})
+	return testcluster.Connect(t, client.Config{
+		Endpoints: cluster.Endpoints,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := cluster.Dial(ctx, address)
+			return slowConn{conn, delay}, err
+		},
+	})
 }
 
 // hold waits for the lock "a", calls work, and releases the lock.
@@ -97,7 +100,8 @@ func TestWaitersThatAreGoneDoNotBlock(t *testing.T) {
 				hold(t, c, func() {
 					for range 5 {
 						waiting.Go(func() {
-							if _, err := lock.Acquire(ctx, other, "a", lock.Options{TTL: time.Hour}); !errors.Is(err, lock.ErrHeld) {
+							_, err := lock.Acquire(ctx, other, "a", lock.Options{TTL: time.Hour})
+							if !errors.Is(err, lock.ErrHeld) {
 								t.Errorf("a waiter ends with %v", err)
 							}
 						})
@@ -133,10 +137,13 @@ func (c lossyConn) Write(p []byte) (int, error) {
 func TestAcquireDoesNotWaitForTheDeletionOfItsTicket(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		cluster := testcluster.StartInMemory(t)
-		other := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := cluster.Dial(ctx, address)
-			return lossyConn{conn}, err
-		}})
+		other := testcluster.Connect(t, client.Config{
+			Endpoints: cluster.Endpoints,
+			Dial: func(ctx context.Context, address string) (net.Conn, error) {
+				conn, err := cluster.Dial(ctx, address)
+				return lossyConn{conn}, err
+			},
+		})
 		var waiting sync.WaitGroup
 		var acquired time.Time
 		hold(t, testcluster.Connect(t, cluster), func() {

@@ -102,14 +102,17 @@ func testJobOfDeadWorkerComesBack(t *testing.T) {
 	cluster := testcluster.StartInMemory(t)
 	var dead atomic.Bool
 	var conns sync.Map
-	dying := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-		if dead.Load() {
-			return nil, errors.New("the worker is dead")
-		}
-		conn, err := cluster.Dial(ctx, address)
-		conns.Store(conn, nil)
-		return conn, err
-	}})
+	dying := testcluster.Connect(t, client.Config{
+		Endpoints: cluster.Endpoints,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if dead.Load() {
+				return nil, errors.New("the worker is dead")
+			}
+			conn, err := cluster.Dial(ctx, address)
+			conns.Store(conn, nil)
+			return conn, err
+		},
+	})
 	c := testcluster.Connect(t, cluster)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -127,7 +130,10 @@ func testJobOfDeadWorkerComesBack(t *testing.T) {
 		t.Fatalf("%+v %v", first, err)
 	}
 	dead.Store(true)
-	conns.Range(func(conn, _ any) bool { conn.(net.Conn).Close(); return true })
+	conns.Range(func(conn, _ any) bool {
+		conn.(net.Conn).Close()
+		return true
+	})
 	for _, want := range []string{"1", "2", "0"} {
 		job, err := open(t, c, "b").Take(ctx)
 		if err != nil || string(job.Value) != want {

@@ -21,11 +21,14 @@ func TestRepeatedMessages(t *testing.T) {
 		}
 		log.Info("request failed", "request", "other", "code", "no-leader")
 		log.Warn("request failed", "request", "warning", "code", "memory-full")
-		if got := lines(); len(got) != repeatFirst+2 || !strings.Contains(got[repeatFirst], "no-leader") || !strings.Contains(got[repeatFirst+1], "warning") {
+		got := lines()
+		if len(got) != repeatFirst+2 || !strings.Contains(got[repeatFirst], "no-leader") ||
+			!strings.Contains(got[repeatFirst+1], "warning") {
 			t.Errorf("at once:\n%s", strings.Join(got, "\n"))
 		}
 		pass(repeatWindow)
-		if got := lines(); len(got) != 1 || !strings.Contains(got[0], "request=4999 code=memory-full more_like_this=4995 within=10s") {
+		if got := lines(); len(got) != 1 ||
+			!strings.Contains(got[0], "request=4999 code=memory-full more_like_this=4995 within=10s") {
 			t.Errorf("after the window:\n%s", strings.Join(got, "\n"))
 		}
 
@@ -87,7 +90,11 @@ func TestLevelAndFormatChange(t *testing.T) {
 		_, rest, _ := strings.Cut(line, "level")
 		got = append(got, rest)
 	}
-	want := []string{"=INFO msg=2 part=raft g.a=1\n", `":"DEBUG","msg":"3","part":"raft","g":{"a":1}}` + "\n", "=INFO msg=5 a=1\n"}
+	want := []string{
+		"=INFO msg=2 part=raft g.a=1\n",
+		`":"DEBUG","msg":"3","part":"raft","g":{"a":1}}` + "\n",
+		"=INFO msg=5 a=1\n",
+	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
@@ -97,7 +104,8 @@ func TestLevelAndFormatChange(t *testing.T) {
 func TestDroppedLinesAreReported(t *testing.T) {
 	l := New(&output{space: -1}, nil)
 	defer l.Close(time.Minute)
-	if text := string(l.droppedLines(7)); !strings.Contains(text, "level=WARN") || !strings.HasSuffix(text, "lines=7\n") {
+	text := string(l.droppedLines(7))
+	if !strings.Contains(text, "level=WARN") || !strings.HasSuffix(text, "lines=7\n") {
 		t.Error(text)
 	}
 	l.Set(slog.LevelInfo, true)

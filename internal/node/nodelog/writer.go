@@ -64,7 +64,15 @@ func NewWriter(out io.Writer, notice func(lines uint64) []byte, stuck func(bool)
 	if stuck == nil {
 		stuck = func(bool) {}
 	}
-	w := &Writer{out: out, notice: notice, stuck: stuck, started: time.Now(), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{})}
+	w := &Writer{
+		out:     out,
+		notice:  notice,
+		stuck:   stuck,
+		started: time.Now(),
+		wake:    make(chan struct{}, 1),
+		closing: make(chan struct{}),
+		ended:   make(chan struct{}),
+	}
 	go w.run()
 	return w
 }

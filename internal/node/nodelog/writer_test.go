@@ -95,7 +95,8 @@ func TestStuckOutputDropsLines(t *testing.T) {
 			_ = full.Close()
 		}()
 		text, _ := io.ReadAll(pipe)
-		if want := strings.Repeat(line, kept) + fmt.Sprintf("%d dropped\nworks again\n", 1000-kept); string(text) != want {
+		want := strings.Repeat(line, kept) + fmt.Sprintf("%d dropped\nworks again\n", 1000-kept)
+		if string(text) != want {
 			t.Errorf("got %d bytes that end with %q, want %d", len(text), text[max(0, len(text)-50):], len(want))
 		}
 	})

@@ -39,7 +39,10 @@ func Start(t testing.TB) *Browser {
 	process, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	found := &problems{hosts: map[string]bool{}}
 	tab, closeTab := chromedp.NewContext(process, chromedp.WithListener(found.observe))
-	t.Cleanup(func() { closeTab(); stop() })
+	t.Cleanup(func() {
+		closeTab()
+		stop()
+	})
 	// The first call has no timeout, because the browser ends when the context of the first call
 	// ends.
 	if err := chromedp.Do(tab); err != nil {

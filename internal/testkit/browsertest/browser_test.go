@@ -59,8 +59,9 @@ func TestBrowserCanBeDriven(t *testing.T) {
 		}
 	})
 	for want, page := range map[string]string{
-		"exception":               `<script>missing()</script>`,
-		"policy violation":        `<meta http-equiv=Content-Security-Policy content="script-src 'none'"><script>1</script>`,
+		"exception": `<script>missing()</script>`,
+		"policy violation": `<meta http-equiv=Content-Security-Policy content="script-src ` +
+			`'none'"><script>1</script>`,
 		"request to another host": `<img src="http://127.0.0.2:1/a.png">`,
 	} {
 		t.Run("reports "+want, func(t *testing.T) {

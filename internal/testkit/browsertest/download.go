@@ -18,7 +18,10 @@ func (b *Browser) Download(start func()) []byte {
 	b.t.Helper()
 	directory := b.t.TempDir()
 	run(b, "allow downloads", chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
-		_, err := chromedp.Call(ctx, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: directory})
+		_, err := chromedp.Call(ctx, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{
+			Behavior:     "allow",
+			DownloadPath: directory,
+		})
 		return err
 	}))
 	start()

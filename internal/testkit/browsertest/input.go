@@ -91,7 +91,8 @@ func (b *Browser) Type(selector, text string) {
 	const attempts = 5
 	for range attempts {
 		b.Click(selector)
-		Eval[bool](b, "window.typed = false, addEventListener('input', () => window.typed = true, {capture: true, once: true}), true")
+		Eval[bool](b, "window.typed = false, addEventListener('input', () => window.typed = true, {capture: "+
+			"true, once: true}), true")
 		if Eval[bool](b, "document.activeElement.select(), document.activeElement.value != ''") {
 			b.Press(Backspace)
 		}

@@ -58,7 +58,8 @@ func shows(selector, text string) string {
 
 // visible is an expression for the visible elements that a selector finds.
 func visible(selector string) string {
-	return "[...document.querySelectorAll(" + quote(selector) + ")].filter(e => e.checkVisibility({visibilityProperty: true}))"
+	return "[...document.querySelectorAll(" + quote(selector) +
+		")].filter(e => e.checkVisibility({visibilityProperty: true}))"
 }
 
 func quote(text string) string {
@@ -83,7 +84,8 @@ func await[T any](b *Browser, what, expression string) T {
 		if time.Now().After(deadline) {
 			// Show only the dialog if one is open, because it comes last in the page and the
 			// message may be truncated before it.
-			shown, _ := try(b, chromedp.Evaluate[string]("(document.querySelector('dialog[open]') ?? document.body).innerText"))
+			shown, _ := try(b,
+				chromedp.Evaluate[string]("(document.querySelector('dialog[open]') ?? document.body).innerText"))
 			b.t.Fatalf("waited %v for %s (last error: %v); the page shows:\n%.4000s", b.Timeout, what, err, shown)
 		}
 	}

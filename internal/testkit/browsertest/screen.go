@@ -27,7 +27,9 @@ func (b *Browser) Dark(dark bool) {
 		scheme.Value = "dark"
 	}
 	run(b, "prefer "+scheme.Value, chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
-		_, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{scheme}})
+		_, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+			Features: []*emulation.MediaFeature{scheme},
+		})
 		return err
 	}))
 }

@@ -24,14 +24,17 @@ func CheckSplits(shards []*Replay) error {
 		for _, part := range sortedValues(r.SplitSnapshots) {
 			shard := part.First.Identity.Shard
 			executed[shard] = true
-			if plan := planned[shard]; plan.Parent != r.Shard || plan.Buckets != part.Buckets || plan.Epoch != part.First.Epoch {
-				return fmt.Errorf("shard %d, entry %d: slots %s go to shard %d in epoch %d; shard 0 has planned %+v", r.Shard, part.Index, part.Buckets, shard, part.First.Epoch, plan)
+			plan := planned[shard]
+			if plan.Parent != r.Shard || plan.Buckets != part.Buckets || plan.Epoch != part.First.Epoch {
+				return fmt.Errorf("shard %d, entry %d: slots %s go to shard %d in epoch %d; shard 0 has planned %+v",
+					r.Shard, part.Index, part.Buckets, shard, part.First.Epoch, plan)
 			}
 		}
 	}
 	for _, plan := range sortedValues(planned) {
 		if plan.State != store.SplitPlanned && !executed[plan.NewShard] {
-			return fmt.Errorf("the slot table gives slots to shard %d, and shard %d has not handed them over", plan.NewShard, plan.Parent)
+			return fmt.Errorf("the slot table gives slots to shard %d, and shard %d has not handed them over",
+				plan.NewShard, plan.Parent)
 		}
 	}
 	return nil
@@ -86,7 +89,8 @@ func (all transactions) add(step *Step) {
 	}
 	for i, c := range step.Commands {
 		found := step.Results[i].Transaction
-		if c.Kind != store.CommandPrepare && c.Kind != store.CommandCommit || found == nil || found.Decision == store.Abort {
+		if (c.Kind != store.CommandPrepare && c.Kind != store.CommandCommit) || found == nil ||
+			found.Decision == store.Abort {
 			continue
 		}
 		t := all.get(c.Transaction.ID)
@@ -112,7 +116,8 @@ func (t *transaction) checkDecision() error {
 			continue
 		}
 		if i > 0 {
-			return fmt.Errorf("it is decided twice: %s, and later %s", decisionName(t.decision()), decisionName(d.Decision))
+			return fmt.Errorf("it is decided twice: %s, and later %s",
+				decisionName(t.decision()), decisionName(d.Decision))
 		}
 		allHeld := true
 		for _, key := range d.Keys {
@@ -123,7 +128,8 @@ func (t *transaction) checkDecision() error {
 			allHeld = allHeld && held
 		}
 		if allHeld != (d.Decision == store.ExecuteThen) {
-			return fmt.Errorf("the decision is %s for the keys %q; all comparisons held: %t", decisionName(d.Decision), d.Keys, allHeld)
+			return fmt.Errorf("the decision is %s for the keys %q; all comparisons held: %t",
+				decisionName(d.Decision), d.Keys, allHeld)
 		}
 	}
 	return nil
@@ -136,7 +142,8 @@ func (t *transaction) checkWrites() error {
 		case finished[string(u.Key)] && write != nil:
 			return fmt.Errorf("key %q is written after it was finished", u.Key)
 		case !finished[string(u.Key)] && write != u.Writes[t.decision()]:
-			return fmt.Errorf("the decision is %s, and key %q is finished with %s", decisionName(t.decision()), u.Key, decisionName(u.Decision))
+			return fmt.Errorf("the decision is %s, and key %q is finished with %s",
+				decisionName(t.decision()), u.Key, decisionName(u.Decision))
 		}
 		finished[string(u.Key)] = true
 	}
@@ -165,7 +172,9 @@ func CheckForgetting(shards []*Replay, proposed func(shard wire.Shard, index uin
 		for _, step := range r.Steps {
 			for _, u := range step.Unlocked {
 				if at, is := forgotten[u.ID]; is && u.Writes[u.Decision] != nil && at < proposed(r.Shard, step.Index) {
-					return fmt.Errorf("transaction %x: its decision was removed before shard %d wrote key %q in entry %d", u.ID, r.Shard, u.Key, step.Index)
+					return fmt.Errorf(
+						"transaction %x: its decision was removed before shard %d wrote key %q in entry %d",
+						u.ID, r.Shard, u.Key, step.Index)
 				}
 			}
 		}
@@ -174,5 +183,10 @@ func CheckForgetting(shards []*Replay, proposed func(shard wire.Shard, index uin
 }
 
 func decisionName(d store.Decision) string {
-	return map[store.Decision]string{store.Undecided: "none", store.ExecuteThen: `"then"`, store.ExecuteElse: `"else"`, store.Abort: `"abort"`}[d]
+	return map[store.Decision]string{
+		store.Undecided:   "none",
+		store.ExecuteThen: `"then"`,
+		store.ExecuteElse: `"else"`,
+		store.Abort:       `"abort"`,
+	}[d]
 }

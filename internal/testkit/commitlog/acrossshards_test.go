@@ -13,7 +13,15 @@ import (
 // twoShards replays the commands of shard 0, which owns the key "b", and of shard 1 with "a".
 func twoShards(t *testing.T, commands ...[]store.Command) (replays []*Replay) {
 	for shard, list := range commands {
-		init := store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", Shard: wire.Shard(shard), ShardCount: 2, SlotFunction: store.LastByte}}
+		init := store.Command{
+			Kind: store.CommandInit,
+			Identity: &store.Identity{
+				Cluster:      "c",
+				Shard:        wire.Shard(shard),
+				ShardCount:   2,
+				SlotFunction: store.LastByte,
+			},
+		}
 		data := store.AppendEntry(nil, store.Entry{Commands: append([]store.Command{init}, list...)})
 		r, err := New(wire.Shard(shard), nil, []Entry{{Index: 2, Term: 1, Data: data}})
 		if err := errors.Join(err, r.Difference); err != nil {
@@ -38,11 +46,19 @@ func TestTransactionsMustFollowOneDecision(t *testing.T) {
 		return store.Command{Kind: kind, Key: b, Transaction: &t}
 	}
 	prepare := step(store.CommandPrepare, store.Transaction{Then: []store.Command{put("a", "1", store.Command{})}})
-	mismatch := step(store.CommandPrepare, store.Transaction{Compare: []store.Comparison{{Kind: store.IsPresent, Key: a}}})
-	commit := step(store.CommandCommit, store.Transaction{Decision: store.ExecuteThen, Deadline: 1, Keys: [][]byte{b, a}, Then: []store.Command{put("b", "1", store.Command{})}})
+	mismatch := step(store.CommandPrepare, store.Transaction{
+		Compare: []store.Comparison{{Kind: store.IsPresent, Key: a}},
+	})
+	commit := step(store.CommandCommit, store.Transaction{
+		Decision: store.ExecuteThen,
+		Deadline: 1,
+		Keys:     [][]byte{b, a},
+		Then:     []store.Command{put("b", "1", store.Command{})},
+	})
 	finish := step(store.CommandFinish, store.Transaction{Decision: store.ExecuteThen, Keys: [][]byte{a}})
 	undo := step(store.CommandFinish, store.Transaction{Decision: store.Abort, Keys: [][]byte{a}})
-	abort, forget := step(store.CommandDecide, store.Transaction{Decision: store.Abort}), step(store.CommandForget, store.Transaction{})
+	abort := step(store.CommandDecide, store.Transaction{Decision: store.Abort})
+	forget := step(store.CommandForget, store.Transaction{})
 	for want, logs := range map[string][][]store.Command{
 		"": {{commit, forget, abort}, {prepare, finish, prepare, undo}},
 		`"then", and key "a" is finished with "abort"`: {{commit}, {prepare, undo}},
@@ -55,7 +71,9 @@ func TestTransactionsMustFollowOneDecision(t *testing.T) {
 		wantError(t, CheckTransactions(twoShards(t, logs...)), want)
 	}
 	shards := twoShards(t, []store.Command{commit}, []store.Command{prepare, finish})
-	wantError(t, shards[0].Append([]Entry{{Index: 3, Term: 1, Data: store.AppendEntry(nil, store.Entry{Commands: []store.Command{forget}})}}), "")
+	wantError(t, shards[0].Append([]Entry{
+		{Index: 3, Term: 1, Data: store.AppendEntry(nil, store.Entry{Commands: []store.Command{forget}})},
+	}), "")
 	for want, times := range map[string][]int64{"": {2, 1}, "removed before shard 1": {1, 2}} {
 		wantError(t, CheckForgetting(shards, func(shard wire.Shard, _ uint64) int64 { return times[shard] }), want)
 	}
@@ -63,9 +81,20 @@ func TestTransactionsMustFollowOneDecision(t *testing.T) {
 
 func TestSplitsMustFollowTheirPlan(t *testing.T) {
 	step := func(kind store.CommandKind, slot store.Slot) store.Command {
-		return store.Command{Kind: kind, Split: &store.Split{Parent: 1, NewShard: 2, Epoch: 2, Buckets: store.WholeSlots(slot), State: store.SplitHandedOver}}
+		return store.Command{
+			Kind: kind,
+			Split: &store.Split{
+				Parent:   1,
+				NewShard: 2,
+				Epoch:    2,
+				Buckets:  store.WholeSlots(slot),
+				State:    store.SplitHandedOver,
+			},
+		}
 	}
-	plan, advance, split := step(store.CommandPlanSplit, 'a'), step(store.CommandAdvanceSplit, 'a'), step(store.CommandSplit, 'a')
+	plan := step(store.CommandPlanSplit, 'a')
+	advance := step(store.CommandAdvanceSplit, 'a')
+	split := step(store.CommandSplit, 'a')
 	for want, logs := range map[string][][]store.Command{
 		"":                         {{plan, advance}, {split, split}},
 		"has not handed them over": {{plan, advance}, {}},

@@ -13,10 +13,17 @@ import (
 
 // log makes entries of one command each, after the one that gives the state machine its identity.
 func log(commands ...store.Command) []Entry {
-	init := store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}}
+	init := store.Command{
+		Kind:     store.CommandInit,
+		Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20},
+	}
 	list := []Entry{{Index: 2, Term: 1, Type: 1, Data: []byte("raft's own")}}
 	for i, c := range append([]store.Command{init}, commands...) {
-		list = append(list, Entry{Index: uint64(3 + i), Term: 1, Data: store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{c}})})
+		list = append(list, Entry{
+			Index: uint64(3 + i),
+			Term:  1,
+			Data:  store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{c}}),
+		})
 	}
 	return list
 }
@@ -48,23 +55,34 @@ func TestCommitsOfEveryCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		`7/4.0 put("1")`, `7/5.0 create("2")`, `7/6.0 update("3"`, `7/7.0 update("3"`, `7/8.0 update("4"`, `7/9.0 cas("5" at 2)`,
+		`7/4.0 put("1")`, `7/5.0 create("2")`, `7/6.0 update("3"`, `7/7.0 update("3"`, `7/8.0 update("4"`,
+		`7/9.0 cas("5" at 2)`,
 		`7/10.0 delete(at 1)`, `7/11.0 delete(`, `7/12.0 delete(`, `7/13.0 delete(`,
 	}
 	results := []lin.Output{
-		{Result: lin.OK, Revision: 1}, {Result: lin.PreconditionFailed, Revision: 1}, {Result: lin.OK, Revision: 2}, {Result: lin.OK, Revision: 2}, {},
-		{Result: lin.OK, Revision: 3}, {Result: lin.PreconditionFailed, Revision: 3}, {Result: lin.OK, Revision: 4}, {Result: lin.Absent}, {Result: lin.Absent},
+		{Result: lin.OK, Revision: 1},
+		{Result: lin.PreconditionFailed, Revision: 1},
+		{Result: lin.OK, Revision: 2},
+		{Result: lin.OK, Revision: 2},
+		{},
+		{Result: lin.OK, Revision: 3},
+		{Result: lin.PreconditionFailed, Revision: 3},
+		{Result: lin.OK, Revision: 4},
+		{Result: lin.Absent},
+		{Result: lin.Absent},
 	}
 	if len(r.Commits) != len(want) {
 		t.Fatalf("%d commits: %v", len(r.Commits), r.Commits)
 	}
 	for i := range r.Commits {
 		c := &r.Commits[i]
-		if !strings.HasPrefix(strings.ReplaceAll(c.String(), "( at", "(at"), want[i]) || c.Output != results[i] || c.Replayed != (i == 3) || c.Key != "a" || c.Epoch != 1 {
+		if !strings.HasPrefix(strings.ReplaceAll(c.String(), "( at", "(at"), want[i]) || c.Output != results[i] ||
+			c.Replayed != (i == 3) || c.Key != "a" || c.Epoch != 1 {
 			t.Errorf("commit %d is %s %+v, want %s %+v", i, c, c.Output, want[i], results[i])
 		}
 	}
-	if r.Difference != nil || r.DigestAt(2) != "" || r.DigestAt(4) == r.DigestAt(3) || r.DigestAt(5) != r.DigestAt(4) || r.DigestAt(99) != r.machine.View().Digest().String() {
+	if r.Difference != nil || r.DigestAt(2) != "" || r.DigestAt(4) == r.DigestAt(3) || r.DigestAt(5) != r.DigestAt(4) ||
+		r.DigestAt(99) != r.machine.View().Digest().String() {
 		t.Errorf("wrong digests, or the difference %v", r.Difference)
 	}
 }
@@ -81,11 +99,30 @@ func TestReplyThatContradictsTheLogIsAViolation(t *testing.T) {
 		{lin.Output{Result: lin.PreconditionFailed, Revision: 1}, lin.Linearizable},
 		{lin.Output{Result: lin.OK, Revision: 2}, lin.Violation},
 	} {
-		o := lin.Operation{Kind: lin.Create, Key: "a", Input: lin.Input{Value: "2"}, Output: c.second, Outcome: lin.NotApplied, Call: 3, Return: 4}
+		o := lin.Operation{
+			Kind:    lin.Create,
+			Key:     "a",
+			Input:   lin.Input{Value: "2"},
+			Output:  c.second,
+			Outcome: lin.NotApplied,
+			Call:    3,
+			Return:  4,
+		}
 		if c.second.Result == lin.OK {
 			o.Outcome = lin.Applied
 		}
-		history := []lin.Operation{{Kind: lin.Put, Key: "a", Input: lin.Input{Value: "1"}, Output: lin.Output{Result: lin.OK, Revision: 1}, Outcome: lin.Applied, Call: 1, Return: 2}, o}
+		history := []lin.Operation{
+			{
+				Kind:    lin.Put,
+				Key:     "a",
+				Input:   lin.Input{Value: "1"},
+				Output:  lin.Output{Result: lin.OK, Revision: 1},
+				Outcome: lin.Applied,
+				Call:    1,
+				Return:  2,
+			},
+			o,
+		}
 		if got := lin.Check(context.Background(), history, lin.Options{Commits: r.Commits}).Verdict; got != c.want {
 			t.Errorf("%v: %s, want %s", c.second, got, c.want)
 		}
@@ -109,7 +146,9 @@ func TestDamagedOrUnorderedEntriesAreRefused(t *testing.T) {
 // revisions go on, and the checker can put the writes of both shards in one order.
 func TestLogOfNewShardGoesOn(t *testing.T) {
 	slots := store.WholeSlots('a')
-	parent, err := New(0, nil, log(put("a", "1", store.Command{}), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: slots, Epoch: 2}}, put("a", "lost", store.Command{})))
+	parent, err := New(0, nil, log(put("a", "1", store.Command{}),
+		store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Buckets: slots, Epoch: 2}},
+		put("a", "lost", store.Command{})))
 	if err != nil || parent.SplitSnapshots[1] == nil {
 		t.Fatalf("parts %v, %v", parent.SplitSnapshots, err)
 	}
@@ -149,12 +188,24 @@ func TestDifferenceNamesKeyAndField(t *testing.T) {
 func TestModelAgreesOnLimitsOfOneEntry(t *testing.T) {
 	var puts []store.Command
 	for i := range 1100 {
-		puts = append(puts, put(fmt.Sprint("t", i), "", store.Command{TTL: 1}), put(fmt.Sprint("d", i), "", store.Command{Deadline: 1}), put(fmt.Sprint("p", i), "", store.Command{}))
+		puts = append(puts, put(fmt.Sprint("t", i), "", store.Command{TTL: 1}),
+			put(fmt.Sprint("d", i), "", store.Command{Deadline: 1}), put(fmt.Sprint("p", i), "", store.Command{}))
 	}
-	deletion := store.Command{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "p", Buckets: store.AllBuckets()}}
+	deletion := store.Command{
+		Kind:     store.CommandDeletePrefix,
+		Deletion: &store.PrefixDeletion{Prefix: "p", Buckets: store.AllBuckets()},
+	}
 	r, err := New(0, nil, append(log(),
 		Entry{Index: 4, Term: 1, Data: store.AppendEntry(nil, store.Entry{Commands: puts})},
-		Entry{Index: 5, Term: 1, Data: store.AppendEntry(nil, store.Entry{Time: 1, Stopwatch: store.Reading{Term: 1, Elapsed: 1}, Commands: []store.Command{deletion}})},
+		Entry{
+			Index: 5,
+			Term:  1,
+			Data: store.AppendEntry(nil, store.Entry{
+				Time:      1,
+				Stopwatch: store.Reading{Term: 1, Elapsed: 1},
+				Commands:  []store.Command{deletion},
+			}),
+		},
 	))
 	if wantError(t, errors.Join(err, r.Difference), ""); len(r.Final.Rows) != 300 {
 		t.Errorf("%d rows are left, want 100 of each kind", len(r.Final.Rows))

@@ -18,9 +18,15 @@ func (r *Replay) addCommits(step *Step) error {
 			continue
 		}
 		commit := lin.Commit{
-			Shard: uint32(r.Shard), Index: step.Index, Position: i, Epoch: uint64(result.Epoch), Kind: kind(&c), Key: string(c.Key),
-			Input:  lin.Input{Value: string(c.Value), Revision: uint64(c.Revision), IdempotencyKey: c.IdempotencyKey},
-			Output: output(&c, result), Replayed: result.Replayed,
+			Shard:    uint32(r.Shard),
+			Index:    step.Index,
+			Position: i,
+			Epoch:    uint64(result.Epoch),
+			Kind:     kind(&c),
+			Key:      string(c.Key),
+			Input:    lin.Input{Value: string(c.Value), Revision: uint64(c.Revision), IdempotencyKey: c.IdempotencyKey},
+			Output:   output(&c, result),
+			Replayed: result.Replayed,
 		}
 		if err := commit.Validate(); err != nil {
 			return fmt.Errorf("command %d: %w", i, err)

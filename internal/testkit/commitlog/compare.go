@@ -38,8 +38,10 @@ func compareCounts(got *store.View, want *model.Shard) error {
 		}
 	}
 	return cmp.Or(
-		differ("elapsed time", got.Elapsed(), want.Elapsed), differ("epoch", got.Epoch(), want.Epoch), differ("revision", got.Revision(), want.Revision),
-		differ("number of keys", int(got.Keys()), len(want.Rows)), differ("has locks", got.HasLocks(), len(want.Locks) > 0),
+		differ("elapsed time", got.Elapsed(), want.Elapsed), differ("epoch", got.Epoch(), want.Epoch),
+		differ("revision", got.Revision(), want.Revision),
+		differ("number of keys", int(got.Keys()), len(want.Rows)),
+		differ("has locks", got.HasLocks(), len(want.Locks) > 0),
 		differ("number of idempotency rows", int(got.IdempotencyBytes()/store.IdempotencyRowBytes), len(want.Requests)),
 	)
 }
@@ -50,7 +52,8 @@ func compareOwnership(got *store.View, want *model.Shard) error {
 	}
 	for _, shard := range slices.Sorted(maps.Keys(want.Handovers)) {
 		if *model.BucketsIn(got.Ownership().HandedTo(shard)) != *want.Handovers[shard] {
-			return fmt.Errorf("it has handed the slots %v to shard %d, and the model others", got.Ownership().HandedTo(shard), shard)
+			return fmt.Errorf("it has handed the slots %v to shard %d, and the model others",
+				got.Ownership().HandedTo(shard), shard)
 		}
 	}
 	return differ("epoch of its places", got.Ownership().Since(), want.OwnerSince)
@@ -76,7 +79,8 @@ func compareRows(got *store.View, want *model.Shard) error {
 		listed = append(listed, keyAndRow{string(key), row})
 		return true
 	})
-	return cmp.Or(differ("listing", listed, visible), differ("number of visible keys", int(got.Count(store.KeyRange{})), len(visible)))
+	return cmp.Or(differ("listing", listed, visible),
+		differ("number of visible keys", int(got.Count(store.KeyRange{})), len(visible)))
 }
 
 func compareRequests(got *store.View, want *model.Shard) error {
@@ -105,7 +109,13 @@ func compareTransactions(got *store.View, want *model.Shard) error {
 		return cmp.Or(cmp.Compare(a.Slot, b.Slot), bytes.Compare(a.ID[:], b.ID[:]))
 	}) {
 		if d := want.Decisions[id]; len(d.Keys) > 0 { // decisions without keys are visible only in the digest
-			wantDecided = append(wantDecided, store.DecidedTransaction{ID: d.ID, Primary: d.Keys[0], Decision: d.Decision, Keys: d.Keys, Since: d.Since})
+			wantDecided = append(wantDecided, store.DecidedTransaction{
+				ID:       d.ID,
+				Primary:  d.Keys[0],
+				Decision: d.Decision,
+				Keys:     d.Keys,
+				Since:    d.Since,
+			})
 		}
 	}
 	return cmp.Or(differ("locks", locks, wantLocks), differ("decisions", got.Decided(), wantDecided))
@@ -126,9 +136,18 @@ func compareTable(view *store.View, want *model.Table) error {
 		return fmt.Errorf("the shards have the slots %v in the table, and others in the model", got.Buckets)
 	}
 	return differ("table", got, store.Table{
-		Epoch: want.Epoch, Version: want.Version, Buckets: got.Buckets, Shards: want.Members, ReadReplicas: want.ReadReplicas, Settings: want.Settings,
-		Nodes: sortedValues(want.Nodes), Removed: want.Removed, Tokens: sortedValues(want.Tokens),
-		Splits: slices.DeleteFunc(sortedValues(want.Splits), func(s store.Split) bool { return s.State == store.SplitDone }),
+		Epoch:        want.Epoch,
+		Version:      want.Version,
+		Buckets:      got.Buckets,
+		Shards:       want.Members,
+		ReadReplicas: want.ReadReplicas,
+		Settings:     want.Settings,
+		Nodes:        sortedValues(want.Nodes),
+		Removed:      want.Removed,
+		Tokens:       sortedValues(want.Tokens),
+		Splits: slices.DeleteFunc(sortedValues(want.Splits), func(s store.Split) bool {
+			return s.State == store.SplitDone
+		}),
 	})
 }
 
@@ -140,7 +159,13 @@ func compareParts(got *store.View, want *model.Shard) error {
 		p, shard := got.SplitSnapshots()[i], w.First.Identity.Shard
 		data, requests := w.First.Bytes()
 		err := cmp.Or(
-			differ("part", p, &store.SplitSnapshot{NewShard: shard, Buckets: w.Buckets, Index: w.Index, Term: w.Term, Members: p.Members}),
+			differ("part", p, &store.SplitSnapshot{
+				NewShard: shard,
+				Buckets:  w.Buckets,
+				Index:    w.Index,
+				Term:     w.Term,
+				Members:  p.Members,
+			}),
 			CompareState(store.NewFromSplitSnapshot(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
 		)
 		if err != nil {

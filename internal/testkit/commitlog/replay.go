@@ -43,7 +43,8 @@ type Replay struct {
 	Difference      error
 	DifferenceIndex uint64
 
-	first, cursor *model.Shard        // first is the state before the first step; cursor is the last state that stateAt computed
+	// first is the state before the first step; cursor is the last state that stateAt computed
+	first, cursor *model.Shard
 	machine       *store.StateMachine // nil after a difference
 	compared      int                 // number of steps at the last comparison of the whole state
 }

@@ -9,9 +9,11 @@ import (
 
 // Link describes how a host is connected, in each direction. The zero value has no limits.
 type Link struct {
-	BytesPerSecond int           // bandwidth that all connections of the host share; 0 means no limit
-	Queue          time.Duration // how long a packet may be queued behind other connections' packets; 0 means that connections take turns
-	Delay          time.Duration // latency added to each packet
+	BytesPerSecond int // bandwidth that all connections of the host share; 0 means no limit
+	// how long a packet may be queued behind other connections' packets; 0 means that connections
+	// take turns
+	Queue time.Duration
+	Delay time.Duration // latency added to each packet
 }
 
 // Shaper slows the connections between hosts down. It loses nothing. The zero value is ready for

@@ -25,7 +25,8 @@ func slotOf(key string) store.Slot {
 
 // BucketOf returns the bucket of a key.
 func BucketOf(key string) int {
-	return int(slotOf(key))*bucketsPerSlot + int(crc32.Checksum([]byte(key), crc32.MakeTable(crc32.Castagnoli))%bucketsPerSlot)
+	return int(slotOf(key))*bucketsPerSlot +
+		int(crc32.Checksum([]byte(key), crc32.MakeTable(crc32.Castagnoli))%bucketsPerSlot)
 }
 
 // BucketsIn decodes a set of buckets. The encoding lists the first and the last bucket of each

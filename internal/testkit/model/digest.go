@@ -66,7 +66,8 @@ func (s *Shard) eachRecord(visit func(record)) {
 		visit(record{'d'}.sized(d.ID[:]).fixed(8, 0, 0, d.Since).decision(d))
 	}
 	for shard, p := range s.SplitSnapshots {
-		visit(append(record{'p'}.fixed(8, uint64(shard), p.Index, p.Term, uint64(p.First.Epoch), p.First.Elapsed), p.Buckets...))
+		visit(append(record{'p'}.fixed(8, uint64(shard), p.Index, p.Term, uint64(p.First.Epoch), p.First.Elapsed),
+			p.Buckets...))
 		p.First.eachRecord(visit)
 	}
 }
@@ -99,7 +100,8 @@ func (r record) keys(keys [][]byte) record {
 func (r record) decision(d Decision) record { return append(r, byte(d.Decision)).keys(d.Keys) }
 
 func (r record) lock(l Lock) record {
-	return append(r, l.ID[:]...).sized(l.Primary).write(l.Writes[store.ExecuteThen]).write(l.Writes[store.ExecuteElse]).keys(l.allKeys)
+	return append(r, l.ID[:]...).sized(l.Primary).write(l.Writes[store.ExecuteThen]).write(l.Writes[store.ExecuteElse]).
+		keys(l.allKeys)
 }
 
 func (r record) write(c *store.Command) record {

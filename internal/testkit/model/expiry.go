@@ -49,7 +49,8 @@ func (s *Shard) expireFirst(limit int, isDue func(key string) bool) {
 	due := keysWhere(s.expiring, isDue)
 	slices.SortStableFunc(due, func(a, b string) int {
 		x, y := s.Rows[a], s.Rows[b]
-		return cmp.Or(cmp.Compare(slotOf(a), slotOf(b)), cmp.Compare(x.Expires, y.Expires), cmp.Compare(x.Deadline, y.Deadline))
+		return cmp.Or(cmp.Compare(slotOf(a), slotOf(b)), cmp.Compare(x.Expires, y.Expires),
+			cmp.Compare(x.Deadline, y.Deadline))
 	})
 	for _, key := range due[:min(limit, len(due))] {
 		s.remove(key, store.Expired)

@@ -81,7 +81,9 @@ func (s *Shard) once(c *store.Command, execute func(*store.Command) store.Result
 		return store.Result{Code: store.IdempotencyFull}
 	}
 	r := execute(c)
-	s.Requests[id] = &Request{c, fingerprint(c), r, s.inherited + s.Index, s.Term, s.Elapsed / period, min(s.wallClock/1000, math.MaxUint32)}
+	s.Requests[id] = &Request{
+		c, fingerprint(c), r, s.inherited + s.Index, s.Term, s.Elapsed / period, min(s.wallClock/1000, math.MaxUint32),
+	}
 	return r
 }
 
@@ -92,7 +94,14 @@ func (s *Shard) firstResult(c *store.Command) (r store.Result, isRepeated bool) 
 		return r, false
 	}
 	row := s.IdempotencyRow(id)
-	return store.Result{Code: row.Result.Code, Revision: row.Result.Revision, Number: row.Result.Number, Replayed: true, ReplayIndex: row.Index, ReplayTerm: row.Term}, true
+	return store.Result{
+		Code:        row.Result.Code,
+		Revision:    row.Result.Revision,
+		Number:      row.Result.Number,
+		Replayed:    true,
+		ReplayIndex: row.Index,
+		ReplayTerm:  row.Term,
+	}, true
 }
 
 func isSameRequest(a, b *store.Command) bool {

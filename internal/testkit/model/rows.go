@@ -69,7 +69,7 @@ func add(n *big.Int, c *store.Command) (store.Code, int64) {
 		return store.NotANumber, 0
 	}
 	n.Add(n, big.NewInt(c.Step))
-	if b := c.Bounds; !n.IsInt64() || b != nil && (n.Int64() < b.Min || n.Int64() > b.Max) {
+	if b := c.Bounds; !n.IsInt64() || (b != nil && (n.Int64() < b.Min || n.Int64() > b.Max)) {
 		return store.OutOfRange, 0
 	}
 	return store.Incremented, n.Int64()

@@ -57,9 +57,14 @@ type Change struct {
 // New returns a shard before its first entry.
 func New() *Shard {
 	return &Shard{
-		Owned: new(Buckets), Handovers: map[wire.Shard]*Buckets{},
-		Rows: map[string]store.Row{}, Requests: map[RequestID]*Request{}, Locks: map[string]Lock{},
-		Decisions: map[DecisionID]Decision{}, SplitSnapshots: map[wire.Shard]SplitSnapshot{}, expiring: map[string]bool{},
+		Owned:          new(Buckets),
+		Handovers:      map[wire.Shard]*Buckets{},
+		Rows:           map[string]store.Row{},
+		Requests:       map[RequestID]*Request{},
+		Locks:          map[string]Lock{},
+		Decisions:      map[DecisionID]Decision{},
+		SplitSnapshots: map[wire.Shard]SplitSnapshot{},
+		expiring:       map[string]bool{},
 	}
 }
 
@@ -67,7 +72,9 @@ func New() *Shard {
 func (s *Shard) Clone() *Shard {
 	c := *s
 	c.Rows, c.Requests, c.Locks = maps.Clone(s.Rows), maps.Clone(s.Requests), maps.Clone(s.Locks)
-	c.Decisions, c.SplitSnapshots, c.expiring = maps.Clone(s.Decisions), maps.Clone(s.SplitSnapshots), maps.Clone(s.expiring)
+	c.Decisions = maps.Clone(s.Decisions)
+	c.SplitSnapshots = maps.Clone(s.SplitSnapshots)
+	c.expiring = maps.Clone(s.expiring)
 	c.Handovers = maps.Clone(s.Handovers)
 	if s.Table != nil {
 		c.Table = s.Table.clone()
@@ -134,7 +141,8 @@ func (s *Shard) init(id *store.Identity) store.Code {
 		(id.SlotFunction == store.LastByte || id.SlotFunction == store.Hash)
 	if s.Identity == nil && isValid {
 		s.Identity, s.Epoch = id, 1
-		s.Owned, s.OwnerSince = bucketsWhere(func(bucket int) bool { return firstOwner(id, bucket) == int(id.Shard) }), 1
+		s.Owned = bucketsWhere(func(bucket int) bool { return firstOwner(id, bucket) == int(id.Shard) })
+		s.OwnerSince = 1
 		if id.Shard == 0 {
 			s.Table = newTable(id)
 		}

@@ -29,7 +29,8 @@ func (s *Shard) MovedTo(bucket int) wire.Shard {
 // the same split has no effect.
 func (s *Shard) split(c *store.Split) store.Code {
 	leaving, handed := BucketsIn(c.Buckets), s.Handovers[c.NewShard]
-	isNew := handed == nil && uint32(c.NewShard) >= s.Identity.ShardCount && c.NewShard < maxShards && c.NewShard != s.Identity.Shard
+	isNew := handed == nil && uint32(c.NewShard) >= s.Identity.ShardCount && c.NewShard < maxShards &&
+		c.NewShard != s.Identity.Shard
 	switch {
 	case handed != nil && *handed == *leaving:
 		return store.OK
@@ -40,7 +41,7 @@ func (s *Shard) split(c *store.Split) store.Code {
 	s.Owned = bucketsWhere(func(bucket int) bool { return s.Owned[bucket] && !leaving[bucket] })
 	made := SplitSnapshot{Buckets: c.Buckets, Index: s.Index, Term: s.Term, First: s.handOver(c, leaving)}
 	for slot := range slotCount {
-		made.Divides = made.Divides || leaving.hasPartOf(store.Slot(slot)) && s.Owned.hasPartOf(store.Slot(slot))
+		made.Divides = made.Divides || (leaving.hasPartOf(store.Slot(slot)) && s.Owned.hasPartOf(store.Slot(slot)))
 	}
 	s.SplitSnapshots[c.NewShard], s.effects.SplitSnapshots = made, append(s.effects.SplitSnapshots, made)
 	return store.OK

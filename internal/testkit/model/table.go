@@ -34,9 +34,16 @@ type Table struct {
 
 func newTable(id *store.Identity) *Table {
 	t := &Table{
-		Epoch: 1, Version: 1, shardCount: wire.Shard(id.ShardCount), Owners: make([]uint8, bucketCount), Members: map[wire.Shard][]store.Member{},
-		Splits: map[wire.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
-		Settings: store.Settings{Replicas: 3, AutoSplit: true}, ReadReplicas: map[wire.Shard][]store.Member{},
+		Epoch:        1,
+		Version:      1,
+		shardCount:   wire.Shard(id.ShardCount),
+		Owners:       make([]uint8, bucketCount),
+		Members:      map[wire.Shard][]store.Member{},
+		Splits:       map[wire.Shard]store.Split{},
+		Nodes:        map[string]store.Node{},
+		Tokens:       map[string]store.Token{},
+		Settings:     store.Settings{Replicas: 3, AutoSplit: true},
+		ReadReplicas: map[wire.Shard][]store.Member{},
 	}
 	for bucket := range t.Owners {
 		t.Owners[bucket] = uint8(firstOwner(id, bucket))
@@ -127,7 +134,8 @@ func (t *Table) planSplit(split store.Split) store.Result {
 	owned := bucketsWhere(func(bucket int) bool { return wire.Shard(t.Owners[bucket]) == split.Parent })
 	isRefused := t.shardCount == maxShards || !BucketsIn(split.Buckets).mayLeave(owned)
 	for _, other := range t.Splits {
-		isRefused = isRefused || other.State != store.SplitDone && (other.Parent == split.Parent || other.NewShard == split.Parent)
+		isRefused = isRefused ||
+			(other.State != store.SplitDone && (other.Parent == split.Parent || other.NewShard == split.Parent))
 	}
 	if isRefused {
 		return store.Result{Code: store.SplitRefused}

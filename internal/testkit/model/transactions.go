@@ -97,8 +97,8 @@ func (s *Shard) allHold(comparisons []store.Comparison) bool {
 		}
 		row, present := s.Rows[string(c.Key)]
 		return present == (c.Kind == store.IsAbsent) ||
-			c.Kind == store.HasValue && !bytes.Equal(row.Value, c.Value) ||
-			c.Kind == store.AtRevision && row.Revision != c.Revision
+			(c.Kind == store.HasValue && !bytes.Equal(row.Value, c.Value)) ||
+			(c.Kind == store.AtRevision && row.Revision != c.Revision)
 	})
 }
 
@@ -123,12 +123,15 @@ func (s *Shard) plan(c *store.Command) (r store.Result, operations []store.Comma
 	t, readBytes := c.Transaction, 0
 	if s.allHold(t.Compare) && (c.Kind == store.CommandTransact || t.Decision == store.ExecuteThen) {
 		results, readBytes = s.predictAll(t.Then)
-		operations, r.Transaction = t.Then, &store.TransactionResult{Holds: true, Decision: store.ExecuteThen, Then: results}
+		operations = t.Then
+		r.Transaction = &store.TransactionResult{Holds: true, Decision: store.ExecuteThen, Then: results}
 	} else {
 		results, readBytes = s.predictAll(t.Else)
 		operations, r.Transaction = t.Else, &store.TransactionResult{Decision: store.ExecuteElse, Else: results}
 	}
-	failing := slices.IndexFunc(results, func(o store.OperationResult) bool { return o.Code == store.NotANumber || o.Code == store.OutOfRange })
+	failing := slices.IndexFunc(results, func(o store.OperationResult) bool {
+		return o.Code == store.NotANumber || o.Code == store.OutOfRange
+	})
 	switch {
 	case readBytes+int(t.ReadElsewhere) > maxReadBytes:
 		r.Code, r.Transaction.Decision, operations = store.ReadsTooMuch, store.Abort, nil
@@ -141,7 +144,10 @@ func (s *Shard) plan(c *store.Command) (r store.Result, operations []store.Comma
 }
 
 func codeOf(d store.Decision) store.Code {
-	return cmp.Or(map[store.Decision]store.Code{store.ExecuteThen: store.ExecutedThen, store.ExecuteElse: store.ExecutedElse}[d], store.Aborted)
+	return cmp.Or(map[store.Decision]store.Code{
+		store.ExecuteThen: store.ExecutedThen,
+		store.ExecuteElse: store.ExecutedElse,
+	}[d], store.Aborted)
 }
 
 func (s *Shard) executePlan(c *store.Command) store.Result {
@@ -225,8 +231,14 @@ func (s *Shard) prepare(c *store.Command) store.Result {
 
 func (s *Shard) lock(key []byte, c *store.Command) {
 	t := c.Transaction
-	l := Lock{Lock: store.Lock{Key: key, ID: t.ID, Primary: c.Key, Since: s.Elapsed}, Writes: map[store.Decision]*store.Command{}}
-	for decision, operations := range map[store.Decision][]store.Command{store.ExecuteThen: t.Then, store.ExecuteElse: t.Else} {
+	l := Lock{
+		Lock:   store.Lock{Key: key, ID: t.ID, Primary: c.Key, Since: s.Elapsed},
+		Writes: map[store.Decision]*store.Command{},
+	}
+	for decision, operations := range map[store.Decision][]store.Command{
+		store.ExecuteThen: t.Then,
+		store.ExecuteElse: t.Else,
+	} {
 		for i, o := range operations {
 			if o.Kind != store.CommandGet && bytes.Equal(o.Key, key) {
 				l.Writes[decision] = &operations[i]

@@ -188,7 +188,8 @@ func (m *Image) checkLog() {
 		switch {
 		// A term of 0 marks an unreadable entry, which has already been reported.
 		case e.Term < before.Term && e.Term != 0:
-			m.problem("disk-term", "entry %d of term %d follows entry %d of term %d", e.Index, e.Term, before.Index, before.Term)
+			m.problem("disk-term", "entry %d of term %d follows entry %d of term %d",
+				e.Index, e.Term, before.Index, before.Term)
 		case e.Index == before.Index+1:
 		// A gap is allowed if the snapshot covers the missing entries, because installing a
 		// snapshot leaves older entries in the log.
@@ -208,7 +209,8 @@ func rank(a, b Snapshot) int {
 func (m *Image) readSnapshots(files map[string][]byte) {
 	for name, b := range files {
 		parts := strings.Split(name, "/")
-		if len(parts) != 3 || parts[0] != snapshotsDir || parts[2] != "meta.json" || strings.HasSuffix(parts[1], ".tmp") {
+		if len(parts) != 3 || parts[0] != snapshotsDir || parts[2] != "meta.json" ||
+			strings.HasSuffix(parts[1], ".tmp") {
 			continue
 		}
 		var meta struct {
@@ -222,11 +224,18 @@ func (m *Image) readSnapshots(files map[string][]byte) {
 		state := files[snapshotsDir+"/"+parts[1]+"/state.bin"]
 		sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 		sum.Write(state)
-		m.Snapshots = append(m.Snapshots, Snapshot{ID: parts[1], Index: meta.Index, Term: meta.Term, Good: bytes.Equal(sum.Sum(nil), meta.CRC), State: state})
+		m.Snapshots = append(m.Snapshots, Snapshot{
+			ID:    parts[1],
+			Index: meta.Index,
+			Term:  meta.Term,
+			Good:  bytes.Equal(sum.Sum(nil), meta.CRC),
+			State: state,
+		})
 	}
 	slices.SortFunc(m.Snapshots, rank)
 	if n := len(m.Snapshots); n > 0 && !m.Snapshots[n-1].Good {
 		s := m.Snapshots[n-1]
-		m.problem("disk-snapshot", "the newest snapshot, %s up to entry %d (term %d), fails its checksum", s.ID, s.Index, s.Term)
+		m.problem("disk-snapshot", "the newest snapshot, %s up to entry %d (term %d), fails its checksum",
+			s.ID, s.Index, s.Term)
 	}
 }

@@ -46,7 +46,8 @@ func endsWithChecksum(b []byte) bool { return crc(b[:len(b)-4]) == u32(b[len(b)-
 
 // ReadJournal decodes a journal file. It returns an error for a file that the node must refuse.
 func ReadJournal(file []byte) (*Journal, error) {
-	if len(file) <= ringOffset || string(file[:12]) != "kvjournl\x00\x00\x00\x01" || !endsWithChecksum(file[:headerBytes]) {
+	if len(file) <= ringOffset || string(file[:12]) != "kvjournl\x00\x00\x00\x01" ||
+		!endsWithChecksum(file[:headerBytes]) {
 		return nil, errors.New("no valid header")
 	}
 	j := &Journal{id: u64(file[12:]), ring: file[ringOffset:]}
@@ -66,7 +67,8 @@ func ReadJournal(file []byte) (*Journal, error) {
 	for at := min(last.tail, last.position); at < last.end; {
 		f, intact := j.frameAt(at)
 		if !intact {
-			return nil, fmt.Errorf("the frame at %d is damaged; those from %d to %d are needed", at, last.tail, last.end)
+			return nil, fmt.Errorf("the frame at %d is damaged; those from %d to %d are needed",
+				at, last.tail, last.end)
 		}
 		j.frames, at = append(j.frames, f), f.end
 	}
@@ -143,7 +145,9 @@ func readRecord(b []byte) (r record, rest []byte, err error) {
 		}
 		dataEnd := entryHead + u32(rest[17:])
 		end := dataEnd + u32(rest[21:])
-		r.entries = append(r.entries, Entry{r.last + 1 - left, u64(rest), rest[8], rest[entryHead:dataEnd], rest[dataEnd:end]})
+		r.entries = append(r.entries, Entry{
+			r.last + 1 - left, u64(rest), rest[8], rest[entryHead:dataEnd], rest[dataEnd:end],
+		})
 		rest = rest[end:]
 	}
 	return r, rest, nil
@@ -187,7 +191,8 @@ func (m *Image) applyJournal(file []byte) error {
 	m.Entries = nil
 	for _, e := range r.entries {
 		m.Entries, next = append(m.Entries, between(older, next, e.Index-1)...), e.Index+1
-		m.addEntry(Entry{Index: e.Index, Term: e.Term, Type: e.Type, Data: bytes.Clone(e.Data)}, e.Index, bytes.Clone(e.Extensions))
+		m.addEntry(Entry{Index: e.Index, Term: e.Term, Type: e.Type, Data: bytes.Clone(e.Data)}, e.Index,
+			bytes.Clone(e.Extensions))
 	}
 	m.Entries = append(m.Entries, between(older, next, r.last)...)
 	if _, found := m.Entry(r.last); !found && r.last > 0 {

@@ -56,16 +56,20 @@ func TestJournalIsLaidOverTheLogFile(t *testing.T) {
 		journal []byte
 		want    string // terms of the log, and problems
 	}{
-		"another stream":       {journalFile(true, testRecord(1, 0, 0)), "[1 2 2 3] []"},
-		"emptied":              {journalFile(true, fifth, testRecord(testStream, 0, 0)), "[] []"},
-		"replaced, wrapping":   {journalFile(true, testRecord(testStream, 1, 3, 3, 3)), "[1 3 3] []"},
-		"straight to the file": {journalFile(true, testRecord(testStream, 1, 2, 1), testRecord(testStream, 1, 1), testRecord(testStream, 1, 3)), "[1 2 2] []"},
-		"end missing":          {journalFile(true, testRecord(testStream, 1, 5)), "[1 2 2 3] [disk-hole]"},
-		"torn":                 {damaged(journalFile(false, fifth, sixth), 0), "[1 2 2 3 3] []"},
-		"damaged and marked":   {damaged(journalFile(true, fifth, sixth), 0), "refused"},
-		"damaged before":       {damaged(journalFile(false, fifth, sixth), 3), "refused"},
-		"truncated":            {journalFile(true, fifth)[:3*blockBytes], "refused"},
-		"gone":                 {nil, "refused"},
+		"another stream":     {journalFile(true, testRecord(1, 0, 0)), "[1 2 2 3] []"},
+		"emptied":            {journalFile(true, fifth, testRecord(testStream, 0, 0)), "[] []"},
+		"replaced, wrapping": {journalFile(true, testRecord(testStream, 1, 3, 3, 3)), "[1 3 3] []"},
+		"straight to the file": {
+			journalFile(true, testRecord(testStream, 1, 2, 1), testRecord(testStream, 1, 1),
+				testRecord(testStream, 1, 3)),
+			"[1 2 2] []",
+		},
+		"end missing":        {journalFile(true, testRecord(testStream, 1, 5)), "[1 2 2 3] [disk-hole]"},
+		"torn":               {damaged(journalFile(false, fifth, sixth), 0), "[1 2 2 3 3] []"},
+		"damaged and marked": {damaged(journalFile(true, fifth, sixth), 0), "refused"},
+		"damaged before":     {damaged(journalFile(false, fifth, sixth), 3), "refused"},
+		"truncated":          {journalFile(true, fifth)[:3*blockBytes], "refused"},
+		"gone":               {nil, "refused"},
 	} {
 		got := "refused"
 		if m, err := Read(files, c.journal); err == nil {

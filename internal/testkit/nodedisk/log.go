@@ -120,7 +120,8 @@ func (m *Image) readEntry(key, value []byte) error {
 		m.Entries = append(m.Entries, Entry{Index: index})
 		return nil
 	}
-	m.addEntry(Entry{Index: index, Term: stored.Term, Type: stored.Type, Data: stored.Data}, stored.Index, stored.Extensions)
+	m.addEntry(Entry{Index: index, Term: stored.Term, Type: stored.Type, Data: stored.Data}, stored.Index,
+		stored.Extensions)
 	return nil
 }
 

@@ -109,7 +109,9 @@ func missing(before, after *Node) *Replica {
 	}
 	for i := range before.Replicas {
 		old := &before.Replicas[i]
-		if !slices.ContainsFunc(after.Replicas, func(r Replica) bool { return r.Shard == old.Shard && r.ID == old.ID && (r.Removed || !old.Removed) }) {
+		if !slices.ContainsFunc(after.Replicas, func(r Replica) bool {
+			return r.Shard == old.Shard && r.ID == old.ID && (r.Removed || !old.Removed)
+		}) {
 			return old
 		}
 	}

@@ -108,7 +108,8 @@ func (f directory) hardState() []byte {
 		vote = nil
 	}
 	table := crc32.MakeTable(crc32.Castagnoli)
-	record := append(binary.BigEndian.AppendUint32(terms, crc32.Update(crc32.Checksum(terms, table), table, vote)), vote...)
+	record := append(binary.BigEndian.AppendUint32(terms, crc32.Update(crc32.Checksum(terms, table), table, vote)),
+		vote...)
 	if f.badState {
 		record[7] ^= 1
 	}
@@ -159,7 +160,8 @@ func TestHealthyDirectoryIsRead(t *testing.T) {
 	f := good()
 	f.snapshots = [][2]uint64{{1, 1}, {2, 2}}
 	m := read(t, f)
-	if m.Term != 3 || m.VoteTerm != 3 || m.Vote != "b" || m.First != 1 || m.Last != 4 || m.SnapshotIndex() != 2 || m.Identity.Disk != "d1" || !m.HasLog || len(m.Problems) > 0 {
+	if m.Term != 3 || m.VoteTerm != 3 || m.Vote != "b" || m.First != 1 || m.Last != 4 || m.SnapshotIndex() != 2 ||
+		m.Identity.Disk != "d1" || !m.HasLog || len(m.Problems) > 0 {
 		t.Errorf("got %+v", m)
 	}
 	if e, ok := m.Entry(3); !ok || e.Term != 2 || string(e.Data) != "entry 3 of 2" {
@@ -177,7 +179,8 @@ func TestHealthyDirectoryIsRead(t *testing.T) {
 			t.Errorf("an empty directory: %+v, %v", m, err)
 		}
 	}
-	if got := Directory(map[string][]byte{"data/raft.db": {1}, "dat": {2}, "data2/x": {3}}, "data"); len(got) != 1 || got["raft.db"] == nil {
+	got := Directory(map[string][]byte{"data/raft.db": {1}, "dat": {2}, "data2/x": {3}}, "data")
+	if len(got) != 1 || got["raft.db"] == nil {
 		t.Errorf("Directory gives %v", got)
 	}
 }
@@ -188,23 +191,40 @@ func TestProblemsOfOneImage(t *testing.T) {
 		spoil func(f *directory)
 		want  string
 	}{
-		"good":              {func(*directory) {}, ""},
-		"compacted":         {func(f *directory) { f.first, f.snapshots = 5, [][2]uint64{{4, 1}} }, ""},
-		"only a snapshot":   {func(f *directory) { f.terms, f.snapshots = nil, [][2]uint64{{4, 1}} }, ""},
-		"hole":              {func(f *directory) { f.terms[1] = 0 }, "disk-hole: entries 2 to 2 are missing"},
-		"covered hole":      {func(f *directory) { f.terms[1], f.snapshots = 0, [][2]uint64{{3, 2}} }, ""},
-		"no way down":       {func(f *directory) { f.first, f.snapshots = 6, [][2]uint64{{4, 1}} }, "disk-hole: the log begins at entry 6"},
-		"no snapshot":       {func(f *directory) { f.first = 2 }, "disk-hole: the log begins at entry 2"},
-		"terms back":        {func(f *directory) { f.terms[3] = 1 }, "disk-term: entry 4 of term 1 follows entry 3"},
-		"term to come":      {func(f *directory) { f.terms[3] = 4 }, "disk-term: entry 4 is of term 4"},
-		"vote to come":      {func(f *directory) { f.voteTerm = 4 }, "disk-vote: a vote of term 4"},
-		"bad snapshot":      {func(f *directory) { f.snapshots, f.badSnapshot = [][2]uint64{{1, 1}, {2, 2}}, true }, "disk-snapshot: the newest snapshot"},
-		"data changed":      {func(f *directory) { f.spoil = spoil(func(e *stored) { e.Data[0]++ }) }, "disk-checksum: entry 2 (term 2) fails"},
-		"wrong term":        {func(f *directory) { f.badState, f.voteTerm, f.terms = true, 0, nil }, "disk-checksum: term and vote fail"},
-		"no term":           {func(f *directory) { f.cutState, f.terms = 2, nil }, "disk-checksum: term and vote are 19 bytes"},
-		"checksum missing":  {func(f *directory) { f.spoil = spoil(func(e *stored) { e.Extensions = nil }) }, "disk-checksum: entry 2"},
-		"not an entry":      {func(f *directory) { f.garbage = 2 }, "disk-checksum: entry 2 cannot be decoded"},
-		"under other index": {func(f *directory) { f.spoil = spoil(func(e *stored) { e.Index = 9 }) }, "disk-checksum: under index 2"},
+		"good":            {func(*directory) {}, ""},
+		"compacted":       {func(f *directory) { f.first, f.snapshots = 5, [][2]uint64{{4, 1}} }, ""},
+		"only a snapshot": {func(f *directory) { f.terms, f.snapshots = nil, [][2]uint64{{4, 1}} }, ""},
+		"hole":            {func(f *directory) { f.terms[1] = 0 }, "disk-hole: entries 2 to 2 are missing"},
+		"covered hole":    {func(f *directory) { f.terms[1], f.snapshots = 0, [][2]uint64{{3, 2}} }, ""},
+		"no way down": {func(f *directory) {
+			f.first = 6
+			f.snapshots = [][2]uint64{{4, 1}}
+		}, "disk-hole: the log begins at entry 6"},
+		"no snapshot":  {func(f *directory) { f.first = 2 }, "disk-hole: the log begins at entry 2"},
+		"terms back":   {func(f *directory) { f.terms[3] = 1 }, "disk-term: entry 4 of term 1 follows entry 3"},
+		"term to come": {func(f *directory) { f.terms[3] = 4 }, "disk-term: entry 4 is of term 4"},
+		"vote to come": {func(f *directory) { f.voteTerm = 4 }, "disk-vote: a vote of term 4"},
+		"bad snapshot": {func(f *directory) {
+			f.snapshots = [][2]uint64{{1, 1}, {2, 2}}
+			f.badSnapshot = true
+		}, "disk-snapshot: the newest snapshot"},
+		"data changed": {
+			func(f *directory) { f.spoil = spoil(func(e *stored) { e.Data[0]++ }) },
+			"disk-checksum: entry 2 (term 2) fails",
+		},
+		"wrong term": {func(f *directory) {
+			f.badState = true
+			f.voteTerm = 0
+			f.terms = nil
+		}, "disk-checksum: term and vote fail"},
+		"no term": {func(f *directory) { f.cutState, f.terms = 2, nil }, "disk-checksum: term and vote are 19 bytes"},
+		"checksum missing": {
+			func(f *directory) { f.spoil = spoil(func(e *stored) { e.Extensions = nil }) }, "disk-checksum: entry 2",
+		},
+		"not an entry": {func(f *directory) { f.garbage = 2 }, "disk-checksum: entry 2 cannot be decoded"},
+		"under other index": {
+			func(f *directory) { f.spoil = spoil(func(e *stored) { e.Index = 9 }) }, "disk-checksum: under index 2",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := good()
@@ -245,16 +265,28 @@ func TestForbiddenChangesBetweenImages(t *testing.T) {
 		"term and vote on": {func(f *directory) { f.term, f.voteTerm, f.vote = 5, 5, "c" }, ""},
 		"truncated":        {func(f *directory) { f.term, f.terms = 4, []uint64{1, 2, 4} }, ""},
 		"replaced":         {func(f *directory) { f.term, f.terms = 4, []uint64{1, 4, 4, 4, 4} }, ""},
-		"compacted":        {func(f *directory) { f.first, f.terms, f.snapshots = 4, []uint64{3}, [][2]uint64{{3, 2}} }, ""},
+		"compacted": {func(f *directory) {
+			f.first = 4
+			f.terms = []uint64{3}
+			f.snapshots = [][2]uint64{{3, 2}}
+		}, ""},
 		"snapshot instead": {func(f *directory) { f.terms, f.snapshots = nil, [][2]uint64{{9, 3}} }, ""},
-		"term back":        {func(f *directory) { f.term, f.voteTerm, f.terms = 2, 0, []uint64{1, 2, 2} }, "disk-term-back: "},
-		"vote gone":        {func(f *directory) { f.voteTerm = 0 }, "disk-vote: the vote of term 3"},
-		"vote changed":     {func(f *directory) { f.vote = "c" }, "disk-vote: the vote of term 3 was for b and is for c"},
-		"stale suffix":     {func(f *directory) { f.term, f.terms = 4, []uint64{1, 1, 2, 3} }, "disk-stale-suffix: entry 2 was replaced"},
+		"term back": {func(f *directory) {
+			f.term = 2
+			f.voteTerm = 0
+			f.terms = []uint64{1, 2, 2}
+		}, "disk-term-back: "},
+		"vote gone":    {func(f *directory) { f.voteTerm = 0 }, "disk-vote: the vote of term 3"},
+		"vote changed": {func(f *directory) { f.vote = "c" }, "disk-vote: the vote of term 3 was for b and is for c"},
+		"stale suffix": {func(f *directory) {
+			f.term = 4
+			f.terms = []uint64{1, 1, 2, 3}
+		}, "disk-stale-suffix: entry 2 was replaced"},
 		"entry changed": {func(f *directory) {
 			f.spoil = spoil(func(e *stored) {
 				e.Data = []byte("x")
-				e.Extensions = binary.BigEndian.AppendUint32(nil, checksum(&Entry{Index: 2, Term: 2, Data: e.Data}, nil))
+				e.Extensions = binary.BigEndian.AppendUint32(nil,
+					checksum(&Entry{Index: 2, Term: 2, Data: e.Data}, nil))
 			})
 		}, "disk-stale-suffix: entry 2 of term 2 has changed"},
 		"own entry gone": {func(f *directory) { f.terms = f.terms[:3] }, "disk-lost: entry 4 is gone"},

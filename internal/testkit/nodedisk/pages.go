@@ -56,7 +56,8 @@ func (p *pages) meta() (root uint64, err error) {
 			m := p.b[at : at+metaSize]
 			sum := fnv.New64a()
 			sum.Write(m[:56])
-			if binary.LittleEndian.Uint32(m) != boltMagic || uint64(binary.LittleEndian.Uint32(m[8:])) != size || binary.LittleEndian.Uint64(m[56:]) != sum.Sum64() {
+			if binary.LittleEndian.Uint32(m) != boltMagic || uint64(binary.LittleEndian.Uint32(m[8:])) != size ||
+				binary.LittleEndian.Uint64(m[56:]) != sum.Sum64() {
 				continue
 			}
 			if tx := binary.LittleEndian.Uint64(m[48:]); !found || tx > newest {
@@ -101,7 +102,8 @@ func (p *pages) elements(page, low, high []byte) error {
 		return errors.New("cut")
 	}
 	kind, count := binary.LittleEndian.Uint16(page[8:]), int(binary.LittleEndian.Uint16(page[10:]))
-	if kind != isBranch && kind != isLeaf || kind == isBranch && count == 0 || pageHead+count*elementSize > len(page) {
+	if (kind != isBranch && kind != isLeaf) || (kind == isBranch && count == 0) ||
+		pageHead+count*elementSize > len(page) {
 		return errors.New("no page of a tree")
 	}
 	list := make([]element, count)
@@ -111,7 +113,8 @@ func (p *pages) elements(page, low, high []byte) error {
 			return err
 		}
 		name := list[i].key
-		if i > 0 && bytes.Compare(list[i-1].key, name) >= 0 || bytes.Compare(name, low) < 0 || high != nil && bytes.Compare(name, high) >= 0 {
+		if (i > 0 && bytes.Compare(list[i-1].key, name) >= 0) || bytes.Compare(name, low) < 0 ||
+			(high != nil && bytes.Compare(name, high) >= 0) {
 			return fmt.Errorf("element %d is out of order", i)
 		}
 	}

@@ -18,8 +18,10 @@ func TestDirectoryOfARealNodeHasNoProblems(t *testing.T) {
 	must(t, json.NewDecoder(z).Decode(&files))
 	m, err := Read(files, nil)
 	must(t, err)
-	if len(m.Problems) > 0 || m.Identity.Node != "s0n0" || !m.Identity.Formed || m.Term < 2 || m.Vote == "" || m.SnapshotIndex() < 20 || m.Last <= m.First || m.Last < m.SnapshotIndex() {
-		t.Errorf("node %+v, term %d, vote for %q, log %d to %d, snapshot %d, %v", m.Identity, m.Term, m.Vote, m.First, m.Last, m.SnapshotIndex(), m.Problems)
+	if len(m.Problems) > 0 || m.Identity.Node != "s0n0" || !m.Identity.Formed || m.Term < 2 || m.Vote == "" ||
+		m.SnapshotIndex() < 20 || m.Last <= m.First || m.Last < m.SnapshotIndex() {
+		t.Errorf("node %+v, term %d, vote for %q, log %d to %d, snapshot %d, %v",
+			m.Identity, m.Term, m.Vote, m.First, m.Last, m.SnapshotIndex(), m.Problems)
 	}
 	if again := Check(m, m); len(again) > 0 {
 		t.Errorf("against itself: %v", again)

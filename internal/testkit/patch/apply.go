@@ -16,7 +16,8 @@ func (f *file) apply(text string) (string, error) {
 		old := h.old()
 		at, err := h.find(lines, old, done, offset)
 		if err != nil {
-			return "", fmt.Errorf("patch: %s: hunk %d of %d (%s, line %d of the patch) does not apply: %w", f.name, i+1, len(f.hunks), h.header, h.at, err)
+			return "", fmt.Errorf("patch: %s: hunk %d of %d (%s, line %d of the patch) does not apply: %w",
+				f.name, i+1, len(f.hunks), h.header, h.at, err)
 		}
 		offset = at - h.expected(old)
 		out = append(append(out, lines[done:at]...), h.new()...)
@@ -59,7 +60,8 @@ func (h hunk) find(lines, old []string, from, offset int) (int, error) {
 		before, after := holds(want-far), holds(want+far)
 		switch {
 		case before && after:
-			return 0, fmt.Errorf("its old lines stand %d lines before and behind line %d: give more context", far, want+1)
+			return 0, fmt.Errorf("its old lines stand %d lines before and behind line %d: give more context",
+				far, want+1)
 		case before:
 			return want - far, nil
 		case after:

@@ -37,7 +37,9 @@ type listed struct {
 // OpenChecker loads packages, such as ./replica/..., and all their dependencies. The go command
 // compiles those that are not in its cache.
 func (t *Tree) OpenChecker(ctx context.Context, packages ...string) (*Checker, error) {
-	cmd := exec.CommandContext(ctx, "go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export"}, packages...)...)
+	cmd := exec.CommandContext(ctx, "go", append([]string{
+		"list", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export",
+	}, packages...)...)
 	cmd.Dir = t.root
 	cmd.Env = append(os.Environ(), "GOWORK=off")
 	out, err := cmd.Output()

@@ -121,7 +121,9 @@ func insertionsOf(patch string, change Change) ([]insertion, error) {
 	}
 	insert(imports, `import (patchos "os"; patchcounters "github.com/kvorum/kvorum/sim/counters")`, "")
 	insert(end, fmt.Sprintf("var %s = patchos.Getenv(%q)", active, switchVariable), "")
-	insert(end, fmt.Sprintf("var %s [1]byte\nfunc init() { patchcounters.Register(%q, %[1]s[:]) }", reached, Counter(patch)), "")
+	insert(end,
+		fmt.Sprintf("var %s [1]byte\nfunc init() { patchcounters.Register(%q, %[1]s[:]) }", reached, Counter(patch)),
+		"")
 	for _, name := range slices.Sorted(maps.Keys(after.byName)) {
 		d := after.byName[name]
 		old, existed := before.byName[name]

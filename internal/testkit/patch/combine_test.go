@@ -25,7 +25,9 @@ func main() { print((&counter{n: start}).add("", 1, 2)) }
 `
 
 func edited(oldAndNew ...string) []Change {
-	return []Change{{Name: "main.go", Before: counterProgram, After: strings.NewReplacer(oldAndNew...).Replace(counterProgram)}}
+	return []Change{
+		{Name: "main.go", Before: counterProgram, After: strings.NewReplacer(oldAndNew...).Replace(counterProgram)},
+	}
 }
 
 func TestCombinedProgramHasOnePatchAtATime(t *testing.T) {
@@ -57,7 +59,14 @@ func TestCombinedProgramHasOnePatchAtATime(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", file+".exe", file).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for name, want := range map[string]string{"": "11", "refused": "11", "body": "9", "import": "12", "field": "0", "main": "+11"} {
+	for name, want := range map[string]string{
+		"":        "11",
+		"refused": "11",
+		"body":    "9",
+		"import":  "12",
+		"field":   "0",
+		"main":    "+11",
+	} {
 		program := exec.Command(file + ".exe")
 		program.Env = []string{Switch(name)}
 		if out, err := program.CombinedOutput(); string(out) != want {

@@ -62,8 +62,14 @@ func (d *declarations) addFunction(f *ast.FuncDecl) {
 	if f.Body != nil {
 		body = d.text(f.Body)
 	}
-	d.byName[name] = declaration{node: f, text: d.text(f), head: strings.TrimSuffix(d.text(f), body), body: body, methodOf: receiver,
-		actsByItself: name == "init" || f.Recv != nil && f.Name.IsExported()}
+	d.byName[name] = declaration{
+		node:         f,
+		text:         d.text(f),
+		head:         strings.TrimSuffix(d.text(f), body),
+		body:         body,
+		methodOf:     receiver,
+		actsByItself: name == "init" || (f.Recv != nil && f.Name.IsExported()),
+	}
 }
 
 func (d *declarations) addGroup(group *ast.GenDecl) {
@@ -85,7 +91,8 @@ func (d *declarations) addType(spec *ast.TypeSpec) {
 	if s, isStruct := spec.Type.(*ast.StructType); isStruct {
 		head = strings.TrimSuffix(head, d.text(s.Fields))
 		for _, field := range s.Fields.List {
-			words := strings.Fields(d.text(field)) // ignore white space, because a new field may change the alignment of the others
+			// ignore white space, because a new field may change the alignment of the others
+			words := strings.Fields(d.text(field))
 			text := strings.Join(words, " ")
 			d.byName[name+"."+words[0]] = declaration{text: d.text(field), head: text, fieldOf: name,
 				actsByItself: len(field.Names) == 0 || field.Names[0].IsExported()}

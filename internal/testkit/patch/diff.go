@@ -31,7 +31,8 @@ func diffOf(name string, old []string, edits []edit) (string, error) {
 			copied, growth = e.to, growth+len(e.added)-(e.to-e.from)
 		}
 		to := min(copied+contextLines, len(old))
-		diff += fmt.Sprintf("@@ -%s +%s @@\n%s%s", rangeOf(from, to), rangeOf(newFrom, to+growth), body, prefixed(" ", old[copied:to]))
+		diff += fmt.Sprintf("@@ -%s +%s @@\n%s%s",
+			rangeOf(from, to), rangeOf(newFrom, to+growth), body, prefixed(" ", old[copied:to]))
 	}
 	return diff, nil
 }

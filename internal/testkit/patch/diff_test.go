@@ -11,7 +11,9 @@ import (
 // TestDiffAppliesToGiveTheNewText: applying the output of Diff gives the new text.
 func TestDiffAppliesToGiveTheNewText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		some := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "a", "a", "b", "", " ", "-x", "+y", "@@ -1 +1 @@", "\\ x", "--- a/f", "# c"}), 0, 8)
+		some := rapid.SliceOfN(rapid.SampledFrom([]string{
+			"a", "a", "a", "b", "", " ", "-x", "+y", "@@ -1 +1 @@", "\\ x", "--- a/f", "# c",
+		}), 0, 8)
 		text := func(lines []string) string {
 			s := strings.Join(lines, "\n")
 			if rapid.Bool().Draw(t, "ends with a newline") && s != "" {
@@ -44,7 +46,8 @@ func TestDiffAppliesToGiveTheNewText(t *testing.T) {
 // something.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(one("@@ -2,3 +2,3 @@ func f()\n 2\n-3\n+drei\n 4\n")), numbers)
-	f.Add([]byte("diff --git a/f b/f\nnew file mode 100644\n--- /dev/null\n+++ b/f\n@@ -0,0 +1 @@\n+x\n\\ No newline at end of file\n-- \n2.39\n"), "")
+	f.Add([]byte("diff --git a/f b/f\nnew file mode 100644\n--- /dev/null\n+++ b/f\n@@ -0,0 +1 @@\n+x\n"+
+		"\\ No newline at end of file\n-- \n2.39\n"), "")
 	f.Add([]byte(one("@@ -1,0 +2,1 @@\n+x\n@@ -3 +3 @@\n-3\n+y\n")), numbers)
 	f.Fuzz(func(t *testing.T, patch []byte, text string) {
 		p, err := Parse(patch)
@@ -52,7 +55,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		for _, file := range p.files {
-			if strings.HasPrefix(file.name, "/") || strings.HasPrefix(file.name, "../") || strings.Contains(file.name, "/../") {
+			if strings.HasPrefix(file.name, "/") || strings.HasPrefix(file.name, "../") ||
+				strings.Contains(file.name, "/../") {
 				t.Errorf("the name %q leads out of the tree", file.name)
 			}
 			added := 0

@@ -131,9 +131,11 @@ func (r *reader) header(p *Patch) (*file, error) {
 		case strings.HasPrefix(text, "--- "):
 			return r.names()
 		case strings.HasPrefix(text, "@@ "):
-			return nil, errors.New("a hunk that belongs to no file, or a hunk before it that is longer than its header says")
+			return nil, errors.New(
+				"a hunk that belongs to no file, or a hunk before it that is longer than its header says")
 		case isUnsupported(text):
-			return nil, fmt.Errorf("%q is not supported: text of files can be changed, added and deleted, nothing else", text)
+			return nil, fmt.Errorf("%q is not supported: text of files can be changed, added and deleted, nothing else",
+				text)
 		case text == "-- ": // git format-patch ends with this line and its version
 			r.next = len(r.lines)
 			return nil, nil
@@ -185,7 +187,8 @@ func name(text, prefix string) (string, error) {
 		return text, nil
 	}
 	name, ok := strings.CutPrefix(text, prefix)
-	if !ok || name == "" || name == "." || path.Clean(name) != name || path.IsAbs(name) || strings.HasPrefix(name, "../") || name == ".." || strings.ContainsAny(name, "\"\\\x00") {
+	if !ok || name == "" || name == "." || path.Clean(name) != name || path.IsAbs(name) ||
+		strings.HasPrefix(name, "../") || name == ".." || strings.ContainsAny(name, "\"\\\x00") {
 		return "", fmt.Errorf("%q is no name of the form %spath/of/file", text, prefix)
 	}
 	return name, nil
@@ -228,7 +231,8 @@ func (r *reader) hunk(header string) (hunk, error) {
 	for before > 0 || after > 0 {
 		text, more := r.peek()
 		if !more {
-			return h, fmt.Errorf("the hunk of line %d ends too early: %d old and %d new lines are missing", h.at, before, after)
+			return h, fmt.Errorf("the hunk of line %d ends too early: %d old and %d new lines are missing",
+				h.at, before, after)
 		}
 		l := line{' ', "\n"} // an unchanged empty line; an editor may have removed its space
 		if text != "" {
@@ -242,7 +246,8 @@ func (r *reader) hunk(header string) (hunk, error) {
 		case l.op == '+':
 			after, changes = after-1, true
 		default:
-			return h, fmt.Errorf("%q is no line of a hunk; the hunk of line %d lacks %d old and %d new lines", text, h.at, before, after)
+			return h, fmt.Errorf("%q is no line of a hunk; the hunk of line %d lacks %d old and %d new lines",
+				text, h.at, before, after)
 		}
 		if before < 0 || after < 0 {
 			return h, fmt.Errorf("the hunk of line %d has more lines than its header says", h.at)

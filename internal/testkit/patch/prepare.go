@@ -55,13 +55,19 @@ func Write(changes []Change, work string) (Prepared, error) {
 			continue
 		}
 		if c.Deleted {
-			return Prepared{}, fmt.Errorf("patch: %s cannot be deleted: files of dependencies can be changed and added", c.Name)
+			return Prepared{}, fmt.Errorf("patch: %s cannot be deleted: files of dependencies can be changed and added",
+				c.Name)
 		}
 		i, known := modules[c.Module.Path]
 		if !known {
 			i = len(ready.Patches)
 			modules[c.Module.Path] = i
-			ready.Patches = append(ready.Patches, wasm.Patch{Module: c.Module.Path, Version: c.Module.Version, Files: map[string]string{}, Replace: map[string]string{}})
+			ready.Patches = append(ready.Patches, wasm.Patch{
+				Module:  c.Module.Path,
+				Version: c.Module.Version,
+				Files:   map[string]string{},
+				Replace: map[string]string{},
+			})
 		}
 		if c.Added {
 			ready.Patches[i].Files[c.File] = c.After

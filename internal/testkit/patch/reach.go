@@ -180,7 +180,12 @@ func (m *reachMarker) mark(at token.Pos) {
 func (m *reachMarker) markCondition(e ast.Expr, function string) {
 	from, to := offsetOf(e.Pos()), offsetOf(e.End())
 	m.insertions = append(m.insertions,
-		insertion{file: m.file, offset: from, encloses: to - from, text: fmt.Sprintf("patchcounters.%s(&%s, ", function, m.counter)},
+		insertion{
+			file:     m.file,
+			offset:   from,
+			encloses: to - from,
+			text:     fmt.Sprintf("patchcounters.%s(&%s, ", function, m.counter),
+		},
 		// The comment makes the text unique. Without it, Add would drop this insertion as a
 		// duplicate of another patch's closing parenthesis.
 		insertion{file: m.file, offset: to, text: "/*" + m.counter + "*/)"})

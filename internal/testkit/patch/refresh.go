@@ -107,7 +107,7 @@ func (t *Tree) sourcesBeside(f *file) (sources, error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (d.Name() == "testdata" || name != "." && d.Name()[0] == '.'):
+		case d.IsDir() && (d.Name() == "testdata" || (name != "." && d.Name()[0] == '.')):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil

@@ -18,11 +18,17 @@ func TestRefreshFollowsTheCode(t *testing.T) {
 		now, want files
 		refused   string
 	}{
-		"still applies":       {now: files{"old.go": "xabcde"}, want: files{"old.go": "xaBcdDe"}},
-		"moved":               {now: files{"old.go": "b", "p/new.go": "xabcde", "p/new_test.go": "abcde"}, want: files{"p/new.go": "xaBcdDe"}},
-		"other context":       {now: files{"old.go": "xbyyyyyyyde"}, want: files{"old.go": "xByyyyyyydDe"}},
-		"in two files":        {now: files{"one.go": "abc", "two.go": "de"}, want: files{"one.go": "aBc", "two.go": "dDe"}},
-		"copied":              {now: files{"one.go": "abcde", "two.go": "abcde"}, refused: "2 places match, such as one.go:2 and two.go:2"},
+		"still applies": {now: files{"old.go": "xabcde"}, want: files{"old.go": "xaBcdDe"}},
+		"moved": {
+			now:  files{"old.go": "b", "p/new.go": "xabcde", "p/new_test.go": "abcde"},
+			want: files{"p/new.go": "xaBcdDe"},
+		},
+		"other context": {now: files{"old.go": "xbyyyyyyyde"}, want: files{"old.go": "xByyyyyyydDe"}},
+		"in two files":  {now: files{"one.go": "abc", "two.go": "de"}, want: files{"one.go": "aBc", "two.go": "dDe"}},
+		"copied": {
+			now:     files{"one.go": "abcde", "two.go": "abcde"},
+			refused: "2 places match, such as one.go:2 and two.go:2",
+		},
 		"line is gone":        {now: files{"old.go": "axcde"}, refused: "no place matches"},
 		"insertion is unsure": {now: files{"old.go": "abcdxe"}, refused: "no place matches"},
 	} {

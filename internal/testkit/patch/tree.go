@@ -54,7 +54,8 @@ func OpenTree(ctx context.Context, root string) (*Tree, error) {
 			return nil, fmt.Errorf("patch: list the modules of %s: %w", root, err)
 		}
 		// The client module lies inside the project, so patches name its files by relative paths.
-		isDependency := p.Module != nil && !p.Module.Main && !strings.HasPrefix(p.Module.Dir, root+string(filepath.Separator))
+		isDependency := p.Module != nil && !p.Module.Main &&
+			!strings.HasPrefix(p.Module.Dir, root+string(filepath.Separator))
 		if isDependency && !slices.Contains(t.modules, p.Module.Module) {
 			t.modules = append(t.modules, p.Module.Module)
 		}
@@ -80,7 +81,8 @@ func (t *Tree) place(name string) (place, error) {
 	}
 	if found == nil {
 		if base := path.Base(name); base == "go.mod" || base == "go.sum" {
-			return place{}, fmt.Errorf("patch: %s cannot be patched: which modules are used is not changed by a patch", name)
+			return place{}, fmt.Errorf("patch: %s cannot be patched: which modules are used is not changed by a patch",
+				name)
 		}
 		return place{file: name, path: filepath.Join(t.root, filepath.FromSlash(name))}, nil
 	}
@@ -114,7 +116,8 @@ func (t *Tree) Apply(p *Patch) ([]Change, error) {
 		case f.added && err == nil:
 			return nil, fmt.Errorf("patch: %s is to be added, but is there", f.name)
 		case !f.added && missing && at.module == nil:
-			return nil, fmt.Errorf("patch: %s is no file of this project, nor of a module in its go.mod (these are named by import path, without a version)", f.name)
+			return nil, fmt.Errorf("patch: %s is no file of this project, nor of a module in its go.mod (these are "+
+				"named by import path, without a version)", f.name)
 		case !f.added && missing:
 			return nil, fmt.Errorf("patch: %s is no file of module %s %s", f.name, at.module.Path, at.module.Version)
 		case err != nil && !missing:
@@ -128,7 +131,14 @@ func (t *Tree) Apply(p *Patch) ([]Change, error) {
 			return nil, fmt.Errorf("patch: %s is to be deleted, but the patch leaves lines of it", f.name)
 		}
 		changes = append(changes, Change{
-			Name: f.name, Module: at.module, File: at.file, Before: before, After: after, Added: f.added, Deleted: f.deleted, path: at.path,
+			Name:    f.name,
+			Module:  at.module,
+			File:    at.file,
+			Before:  before,
+			After:   after,
+			Added:   f.added,
+			Deleted: f.deleted,
+			path:    at.path,
 		})
 	}
 	return changes, nil

@@ -56,7 +56,8 @@ func (b *PortBlock) Take(n int) (ports []int, err error) {
 			return ports, nil
 		}
 	}
-	return nil, fmt.Errorf("found only %d of %d free ports between %d and %d", len(ports), n, b.base, b.base+portsOfBlock)
+	return nil, fmt.Errorf("found only %d of %d free ports between %d and %d",
+		len(ports), n, b.base, b.base+portsOfBlock)
 }
 
 // Close releases the block.
@@ -81,7 +82,9 @@ func (b *PortBlock) hold() error {
 		b.held, b.base = file, lowestPort+i*portsOfBlock
 		return nil
 	}
-	return fmt.Errorf("all %d blocks of ports between %d and %d are held by other clusters, or their locks can't be had: %w", blocks, lowestPort, highestPort, last)
+	return fmt.Errorf(
+		"all %d blocks of ports between %d and %d are held by other clusters, or their locks can't be had: %w",
+		blocks, lowestPort, highestPort, last)
 }
 
 // lockFile opens or creates a file and locks it exclusively. A file of another user can be locked

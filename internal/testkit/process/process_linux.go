@@ -62,7 +62,8 @@ func resources(pid int) (memory int64, used time.Duration, err error) {
 	resident, err := strconv.ParseInt(sizes[1], 10, 64)
 	user, err1 := strconv.ParseInt(times[11], 10, 64)
 	system, err2 := strconv.ParseInt(times[12], 10, 64)
-	return resident * int64(os.Getpagesize()), time.Duration(user+system) * time.Second / ticksPerSecond, errors.Join(err, err1, err2)
+	return resident * int64(os.Getpagesize()), time.Duration(user+system) * time.Second / ticksPerSecond,
+		errors.Join(err, err1, err2)
 }
 
 // Descendants returns the children of a process, their children, and so on.

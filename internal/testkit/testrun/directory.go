@@ -29,7 +29,8 @@ func MayBeNew(path, mark string) error {
 		defer file.Close()
 		lock := syscall.Flock_t{Type: syscall.F_WRLCK}
 		if err := syscall.FcntlFlock(file.Fd(), syscall.F_GETLK, &lock); err == nil && lock.Type != syscall.F_UNLCK {
-			return fmt.Errorf("a run is under way in %s, of process %d: name another directory with --out", path, lock.Pid)
+			return fmt.Errorf("a run is under way in %s, of process %d: name another directory with --out",
+				path, lock.Pid)
 		}
 	}
 	return nil

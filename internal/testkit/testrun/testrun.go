@@ -19,7 +19,8 @@ func Root() (string, error) {
 		return "", fmt.Errorf("working directory: %w", err)
 	}
 	for at := directory; ; at = filepath.Dir(at) {
-		if b, err := os.ReadFile(filepath.Join(at, "go.mod")); err == nil && bytes.HasPrefix(b, []byte("module github.com/kvorum/kvorum\n")) {
+		b, err := os.ReadFile(filepath.Join(at, "go.mod"))
+		if err == nil && bytes.HasPrefix(b, []byte("module github.com/kvorum/kvorum\n")) {
 			return at, nil
 		}
 		if at == filepath.Dir(at) {

@@ -62,8 +62,12 @@ func TestDirectoryOfARunUnderWayIsRefused(t *testing.T) {
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "held\n" {
 		t.Fatalf("%q, %v", line, err)
 	}
-	for name, try := range map[string]func(path, mark string) error{"MayBeNew": MayBeNew, "NewDirectory": NewDirectory} {
-		if err := try(path, ".mark"); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("of process %d", other.Process.Pid)) {
+	for name, try := range map[string]func(path, mark string) error{
+		"MayBeNew":     MayBeNew,
+		"NewDirectory": NewDirectory,
+	} {
+		err := try(path, ".mark")
+		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("of process %d", other.Process.Pid)) {
 			t.Errorf("%s, while a run is under way: %v", name, err)
 		}
 	}

@@ -77,7 +77,7 @@ func (r *Run) troubles(node string, since, until int64, states ...State) (steps 
 func (r *Run) cutsLike(cut Period, node string) string {
 	var links []string
 	for _, p := range r.Periods {
-		if p.State != Cut || p.From != cut.From || p.To != cut.To || node != "" && p.Node != node && p.Peer != node {
+		if p.State != Cut || p.From != cut.From || p.To != cut.To || (node != "" && p.Node != node && p.Peer != node) {
 			continue
 		}
 		if back := slices.Index(links, "from "+p.Peer+" to "+p.Node); back >= 0 {

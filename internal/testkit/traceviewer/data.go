@@ -40,15 +40,28 @@ const (
 )
 
 func (r *Run) data() *data {
-	d := &data{Title: r.Title, Verdict: r.Verdict, Warning: r.Warning, Notes: slices.Clone(r.Notes), End: max(r.End, 1), Nodes: r.Nodes, Stories: r.stories(), positions: map[string]int64{}}
+	d := &data{
+		Title:     r.Title,
+		Verdict:   r.Verdict,
+		Warning:   r.Warning,
+		Notes:     slices.Clone(r.Notes),
+		End:       max(r.End, 1),
+		Nodes:     r.Nodes,
+		Stories:   r.stories(),
+		positions: map[string]int64{},
+	}
 	for _, p := range r.Periods {
 		begins, ends := p.sentences()
 		d.Periods = append(d.Periods, shownPeriod{p, begins, ends})
 	}
 	for _, m := range nearest(d, "messages", r.Messages, mostMessages, func(m *Message) int64 { return m.Sent }) {
-		d.Messages = append(d.Messages, [7]int64{m.Sent, m.Arrived, int64(m.Shard), d.text(m.From), d.text(m.To), d.text(m.group()), d.text(m.String())})
+		d.Messages = append(d.Messages, [7]int64{
+			m.Sent, m.Arrived, int64(m.Shard), d.text(m.From), d.text(m.To), d.text(m.group()), d.text(m.String()),
+		})
 	}
-	for _, o := range nearest(d, "operations", r.Operations, mostOperations, func(o lin.Operation) int64 { return o.Call }) {
+	for _, o := range nearest(d, "operations", r.Operations, mostOperations, func(o lin.Operation) int64 {
+		return o.Call
+	}) {
 		shard, returned, answer := int64(-1), o.Call, ""
 		if o.Receipt != nil {
 			shard = int64(o.Receipt.Shard)
@@ -56,7 +69,10 @@ func (r *Run) data() *data {
 		if o.Outcome != lin.Unknown {
 			returned, answer = o.Return, reply(&o)
 		}
-		d.Operations = append(d.Operations, [8]int64{o.Call, returned, shard, int64(o.Client), d.text(o.Node), d.text(string(o.Outcome)), d.text(request(&o)), d.text(answer)})
+		d.Operations = append(d.Operations, [8]int64{
+			o.Call, returned, shard, int64(o.Client), d.text(o.Node), d.text(string(o.Outcome)), d.text(request(&o)),
+			d.text(answer),
+		})
 	}
 	return d
 }
@@ -80,7 +96,8 @@ func nearest[T any](d *data, what string, all []T, most int, timeOf func(T) int6
 	if len(d.Stories) == 0 {
 		which = "the first ones"
 	}
-	d.Notes = append(d.Notes, fmt.Sprintf("The trace viewer has only %d of the %d %s: %s.", most, len(all), what, which))
+	d.Notes = append(d.Notes,
+		fmt.Sprintf("The trace viewer has only %d of the %d %s: %s.", most, len(all), what, which))
 	order, distances := make([]int, len(all)), make([]int64, len(all))
 	for i := range all {
 		at := timeOf(all[i])
@@ -89,7 +106,9 @@ func nearest[T any](d *data, what string, all []T, most int, timeOf func(T) int6
 			distances[i] = min(distances[i], max(at-s.At, s.At-at))
 		}
 	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(distances[a], distances[b]), cmp.Compare(a, b)) })
+	slices.SortFunc(order, func(a, b int) int {
+		return cmp.Or(cmp.Compare(distances[a], distances[b]), cmp.Compare(a, b))
+	})
 	kept := make([]T, 0, most)
 	for _, i := range slices.Sorted(slices.Values(order[:most])) {
 		kept = append(kept, all[i])

@@ -61,19 +61,36 @@ func (m *Message) words() [3]string {
 		if m.First < m.Last {
 			entries = fmt.Sprintf("log entries %d to %d", m.First, m.Last)
 		}
-		return [3]string{"sends %s " + entries + " as leader", "tells %s that it has stored " + entries, "refuses " + entries + " from %s"}
+		return [3]string{
+			"sends %s " + entries + " as leader", "tells %s that it has stored " + entries,
+			"refuses " + entries + " from %s",
+		}
 	case Snapshot:
-		return [3]string{"sends %s a snapshot up to " + last, "tells %s that it has stored the snapshot up to " + last, "refuses the snapshot from %s"}
+		return [3]string{
+			"sends %s a snapshot up to " + last,
+			"tells %s that it has stored the snapshot up to " + last,
+			"refuses the snapshot from %s",
+		}
 	case PreVote:
 		return [3]string{"asks %s whether it would get a vote", "would vote for %s", "would not vote for %s"}
 	case Vote:
 		return [3]string{"votes for itself and asks %s for a vote", "votes for %s", "refuses to vote for %s"}
 	case Transfer:
-		return [3]string{"asks %s to become leader", "answers the request of %s to become leader", "answers the request of %s to become leader"}
+		return [3]string{
+			"asks %s to become leader",
+			"answers the request of %s to become leader",
+			"answers the request of %s to become leader",
+		}
 	case Confirm:
-		return [3]string{"asks %s to confirm its term for a read", "confirms the term of %s", "does not confirm the term of %s"}
+		return [3]string{
+			"asks %s to confirm its term for a read", "confirms the term of %s", "does not confirm the term of %s",
+		}
 	case ReadIndex:
-		return [3]string{"asks %s which log entry a read must wait for", "tells %s that the read must wait for " + last, "cannot tell %s what the read must wait for"}
+		return [3]string{
+			"asks %s which log entry a read must wait for",
+			"tells %s that the read must wait for " + last,
+			"cannot tell %s what the read must wait for",
+		}
 	}
 	return [3]string{"sends %s a heartbeat as leader", "accepts the heartbeat of %s", "refuses the heartbeat of %s"}
 }

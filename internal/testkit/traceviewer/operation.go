@@ -90,13 +90,17 @@ func (r *Run) aboutReply(e Evidence) string {
 	}
 	var facts []string
 	leaders := r.leadersSoFar(wire.Shard(o.Receipt.Shard), o.Call)
-	if i := slices.IndexFunc(leaders, func(p Period) bool { return p.Node == o.Node && p.Term > 0 && p.covers(o.Call) }); i >= 0 {
+	i := slices.IndexFunc(leaders, func(p Period) bool { return p.Node == o.Node && p.Term > 0 && p.covers(o.Call) })
+	if i >= 0 {
 		if newest := leaders[len(leaders)-1]; newest.Term > leaders[i].Term {
-			facts = append(facts, fmt.Sprintf("When the request began, %s still acted as leader of term %d, but %s had been elected in term %d.", o.Node, leaders[i].Term, newest.Node, newest.Term))
+			facts = append(facts, fmt.Sprintf(
+				"When the request began, %s still acted as leader of term %d, but %s had been elected in term %d.",
+				o.Node, leaders[i].Term, newest.Node, newest.Term))
 		}
 	}
 	if r.answeredAlone(o) {
-		facts = append(facts, fmt.Sprintf("During the request, no other node confirmed that the data of %s was up to date.", o.Node))
+		facts = append(facts,
+			fmt.Sprintf("During the request, no other node confirmed that the data of %s was up to date.", o.Node))
 	}
 	if r.downAt(o.Node, o.Return) != nil {
 		facts = append(facts, fmt.Sprintf("%s went down only after it had sent this reply.", o.Node))
@@ -109,7 +113,8 @@ func (r *Run) aboutReply(e Evidence) string {
 // counts as a confirmation.
 func (r *Run) answeredAlone(o *lin.Operation) bool {
 	return len(r.Messages) > 0 && !slices.ContainsFunc(r.Messages, func(m *Message) bool {
-		confirms := m.Kind == Confirm || m.Kind == ReadIndex || m.Kind == Entries && isWrite(o)
-		return confirms && m.Yes && m.To == o.Node && m.Shard == wire.Shard(o.Receipt.Shard) && o.Call <= m.Arrived && m.Arrived <= o.Return
+		confirms := m.Kind == Confirm || m.Kind == ReadIndex || (m.Kind == Entries && isWrite(o))
+		return confirms && m.Yes && m.To == o.Node && m.Shard == wire.Shard(o.Receipt.Shard) && o.Call <= m.Arrived &&
+			m.Arrived <= o.Return
 	})
 }

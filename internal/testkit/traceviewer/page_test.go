@@ -108,7 +108,8 @@ func fitsADarkPhone(_ *testing.T, b *browsertest.Browser) {
 	b.Dark(true)
 	b.Viewport(390, 844)
 	b.Wait(red + " < 50")
-	b.Wait("[...document.querySelectorAll('section, button, svg text')].every(e => e.getBoundingClientRect().right <= 390)")
+	b.Wait("[...document.querySelectorAll('section, button, svg text')].every(e => " +
+		"e.getBoundingClientRect().right <= 390)")
 	b.Wait("play.getBoundingClientRect().bottom <= innerHeight")
 	b.ClickText("‹ Step")
 	b.WaitTextIn("#clock", "2.8200 s")

@@ -115,7 +115,13 @@ func (r *Recorder) Fault(at int64, name, about, nodes string) (ends func(at int6
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := len(r.periods)
-	r.periods = append(r.periods, Period{Subject: Subject{State: Fault, Node: nodes}, From: at, To: at, Text: name, About: about})
+	r.periods = append(r.periods, Period{
+		Subject: Subject{State: Fault, Node: nodes},
+		From:    at,
+		To:      at,
+		Text:    name,
+		About:   about,
+	})
 	return func(at int64) {
 		r.mu.Lock()
 		defer r.mu.Unlock()

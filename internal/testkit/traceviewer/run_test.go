@@ -10,8 +10,18 @@ import (
 const ms = int64(1e6)
 
 func put(at int64, node, key, value string, revision uint64) lin.Operation {
-	return lin.Operation{Kind: lin.Put, Key: key, Input: lin.Input{Value: value}, Output: lin.Output{Result: lin.OK, Revision: revision},
-		Outcome: lin.Applied, Call: at, Return: at + 20*ms, Client: 1, Node: node, Receipt: &lin.Receipt{}}
+	return lin.Operation{
+		Kind:    lin.Put,
+		Key:     key,
+		Input:   lin.Input{Value: value},
+		Output:  lin.Output{Result: lin.OK, Revision: revision},
+		Outcome: lin.Applied,
+		Call:    at,
+		Return:  at + 20*ms,
+		Client:  1,
+		Node:    node,
+		Receipt: &lin.Receipt{},
+	}
 }
 
 func get(at int64, node, key, value string, revision uint64) lin.Operation {
@@ -45,7 +55,8 @@ func (r *Run) broadcast(request Message) {
 		}
 		r.Messages = append(r.Messages, &m)
 		if reply := m; m.Arrived > 0 {
-			reply.Reply, reply.Yes, reply.From, reply.To, reply.Sent, reply.Arrived = true, true, to, m.From, m.Arrived+2*ms, m.Arrived+8*ms
+			reply.Reply, reply.Yes, reply.From, reply.To, reply.Sent, reply.Arrived = true, true, to, m.From,
+				m.Arrived+2*ms, m.Arrived+8*ms
 			r.Messages = append(r.Messages, &reply)
 		}
 	}
@@ -54,19 +65,36 @@ func (r *Run) broadcast(request Message) {
 // staleRead is a run in which the leader n1 is cut off, and answers a read after n2 has replaced
 // it. Later n3 exits.
 func staleRead(t *testing.T) *Run {
-	r := &Run{Title: "An example", Verdict: "failed", End: 6000 * ms, Nodes: []string{"n1", "n2", "n3"}, Periods: []Period{
-		{Subject: Subject{State: Leader, Node: "n1"}, From: 300 * ms, To: 3000 * ms, Term: 2},
-		{Subject: Subject{State: Leader, Node: "n2"}, From: 2520 * ms, To: Open, Term: 3},
-		{Subject: Subject{State: Leader, Node: "n3", Shard: 1}, From: 400 * ms, To: 5000 * ms, Term: 7},
-		{Subject: Subject{State: Fault, Node: "n1"}, From: 2200 * ms, To: 4000 * ms, Text: "isolate"},
-		{Subject: Subject{State: Down, Node: "n3"}, From: 5000 * ms, To: Open, Text: "exits with code 2"},
-	}}
+	r := &Run{
+		Title:   "An example",
+		Verdict: "failed",
+		End:     6000 * ms,
+		Nodes:   []string{"n1", "n2", "n3"},
+		Periods: []Period{
+			{Subject: Subject{State: Leader, Node: "n1"}, From: 300 * ms, To: 3000 * ms, Term: 2},
+			{Subject: Subject{State: Leader, Node: "n2"}, From: 2520 * ms, To: Open, Term: 3},
+			{Subject: Subject{State: Leader, Node: "n3", Shard: 1}, From: 400 * ms, To: 5000 * ms, Term: 7},
+			{Subject: Subject{State: Fault, Node: "n1"}, From: 2200 * ms, To: 4000 * ms, Text: "isolate"},
+			{Subject: Subject{State: Down, Node: "n3"}, From: 5000 * ms, To: Open, Text: "exits with code 2"},
+		},
+	}
 	for _, link := range [][2]string{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n1"}, {"n3", "n1"}} {
-		r.Periods = append(r.Periods, Period{Subject: Subject{State: Cut, Node: link[0], Peer: link[1]}, From: 2200 * ms, To: 4000 * ms})
+		r.Periods = append(r.Periods, Period{
+			Subject: Subject{State: Cut, Node: link[0], Peer: link[1]},
+			From:    2200 * ms,
+			To:      4000 * ms,
+		})
 	}
 	write := func(o lin.Operation, term uint64) {
 		r.Operations = append(r.Operations, o)
-		r.broadcast(Message{Kind: Entries, From: o.Node, Term: term, First: o.Output.Revision, Last: o.Output.Revision, Sent: o.Call + 3*ms})
+		r.broadcast(Message{
+			Kind:  Entries,
+			From:  o.Node,
+			Term:  term,
+			First: o.Output.Revision,
+			Last:  o.Output.Revision,
+			Sent:  o.Call + 3*ms,
+		})
 	}
 	for i := range 6 {
 		write(put(int64(1450+100*i)*ms, "n1", "size", fmt.Sprint(i), uint64(1+i)), 2)

@@ -81,7 +81,14 @@ func (r *Run) stories() (list []story) {
 
 func (r *Run) story(f Failure) story {
 	firstLine, _, _ := strings.Cut(f.Detail, "\n")
-	s := story{Check: f.Check, Headline: cmp.Or(f.Summary, clip(firstLine, 160)), Rule: f.Rule, Detail: clip(f.Detail, 2000), At: f.At, Shard: f.Shard}
+	s := story{
+		Check:    f.Check,
+		Headline: cmp.Or(f.Summary, clip(firstLine, 160)),
+		Rule:     f.Rule,
+		Detail:   clip(f.Detail, 2000),
+		At:       f.At,
+		Shard:    f.Shard,
+	}
 	named := r.nodesIn(s.Headline)
 	last := step{Role: violation, Text: "The check fails: " + s.Headline}
 	if len(named) > 0 {
@@ -123,7 +130,9 @@ func (r *Run) stepsBeforeReply(e Evidence) (steps []step) {
 		steps = append(steps, replyStep(&e.Earlier[i], evidence))
 	}
 	if e.size() == 0 {
-		for _, o := range lastReplies(r.Operations, 3, func(o *lin.Operation) bool { return o.Key == wrong.Key && !o.Weak() && o.Return < wrong.Return }) {
+		for _, o := range lastReplies(r.Operations, 3, func(o *lin.Operation) bool {
+			return o.Key == wrong.Key && !o.Weak() && o.Return < wrong.Return
+		}) {
 			steps = append(steps, replyStep(o, circumstance))
 		}
 	}

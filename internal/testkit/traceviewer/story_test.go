@@ -46,7 +46,12 @@ func TestMissingConfirmationIsToldOnlyIfItIsKnown(t *testing.T) {
 
 func TestCrashAfterAReplyWasSentIsNoStep(t *testing.T) {
 	r := staleRead(t)
-	r.Periods = append(r.Periods, Period{Subject: Subject{State: Down, Node: "n1"}, From: 2839 * ms, To: Open, Text: "is killed"})
+	r.Periods = append(r.Periods, Period{
+		Subject: Subject{State: Down, Node: "n1"},
+		From:    2839 * ms,
+		To:      Open,
+		Text:    "is killed",
+	})
 	if got := told(r.stories()[0]); strings.Contains(got, "is killed") || !strings.Contains(got, "only after") {
 		t.Error(got)
 	}
@@ -66,7 +71,7 @@ func TestHeadlineSaysOnlyWhatTheHistoryProves(t *testing.T) {
 		"may have been deleted": {deleted, get(100*ms, "n2", "k", "", 0), ""},
 	} {
 		e := contradiction([]lin.Operation{first, c.other, c.read}, &c.read)
-		if !strings.Contains(e.Summary, c.want) || c.want == "" && e.Summary != "" {
+		if !strings.Contains(e.Summary, c.want) || (c.want == "" && e.Summary != "") {
 			t.Errorf("%s: %q", name, e.Summary)
 		}
 	}
@@ -75,7 +80,12 @@ func TestHeadlineSaysOnlyWhatTheHistoryProves(t *testing.T) {
 // The delete could explain the reply of n2, until n1 shows that the key is still there.
 func TestRightReplyThatRevealsAViolationIsNotBlamed(t *testing.T) {
 	write, wrong := put(0, "n1", "k", "a", 1), get(50*ms, "n2", "k", "", 0)
-	history := []lin.Operation{write, {Kind: lin.Delete, Key: "k", Outcome: lin.Unknown, Return: lin.NoReturn}, wrong, get(100*ms, "n1", "k", "a", 1)}
+	history := []lin.Operation{
+		write,
+		{Kind: lin.Delete, Key: "k", Outcome: lin.Unknown, Return: lin.NoReturn},
+		wrong,
+		get(100*ms, "n1", "k", "a", 1),
+	}
 	first := func() string { return told((&Run{Operations: history}).check(t).stories()[0]) }
 	if got := first(); !strings.Contains(got, "may be an earlier one") {
 		t.Errorf("without a proof:\n%s", got)
@@ -87,7 +97,13 @@ func TestRightReplyThatRevealsAViolationIsNotBlamed(t *testing.T) {
 }
 
 func TestFailuresOfOneKindAreToldOnce(t *testing.T) {
-	r := &Run{Failures: []Failure{{At: 2, Detail: "n2 lost entry 8"}, {At: 1, Detail: "n1 lost entry 7"}, {At: 3, Detail: "n1 lost its vote"}}}
+	r := &Run{
+		Failures: []Failure{
+			{At: 2, Detail: "n2 lost entry 8"},
+			{At: 1, Detail: "n1 lost entry 7"},
+			{At: 3, Detail: "n1 lost its vote"},
+		},
+	}
 	if got := r.stories(); len(got) != 2 || got[0].At != 1 || got[1].At != 3 {
 		t.Errorf("%+v", got)
 	}
@@ -109,7 +125,11 @@ func TestCrashEndsLeadershipButNoCut(t *testing.T) {
 	r.Set(3, cut, true)
 	r.Down(4, "n1", "is killed")
 	r.Set(5, Subject{State: Down, Node: "n1"}, false)
-	want := []Period{{Subject: leader, From: 1, To: 4}, {Subject: cut, From: 2, To: Open}, {Subject: Subject{State: Down, Node: "n1"}, From: 4, To: 5, Text: "is killed"}}
+	want := []Period{
+		{Subject: leader, From: 1, To: 4},
+		{Subject: cut, From: 2, To: Open},
+		{Subject: Subject{State: Down, Node: "n1"}, From: 4, To: 5, Text: "is killed"},
+	}
 	if got := r.Periods(); !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}

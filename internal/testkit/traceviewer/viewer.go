@@ -91,7 +91,8 @@ func writePage(w io.Writer, d any) error {
 		return err
 	}
 	style := joined("page.css", "drawing.css")
-	script := joined("dom.js", "run.js", "player.js", "story.js", "cluster.js", "events.js", "axis.js", "controls.js", "main.js")
+	script := joined("dom.js", "run.js", "player.js", "story.js", "cluster.js", "events.js", "axis.js",
+		"controls.js", "main.js")
 	_, err = strings.NewReplacer(
 		"{{generator}}", generator,
 		"{{policy}}", "default-src 'none'; style-src "+hashOf(style)+"; script-src "+hashOf(script),

@@ -18,7 +18,8 @@ func Violations(report *lin.Report, end int64) (list []Failure) {
 			continue
 		}
 		f := Failure{Check: "linearizability", At: end, Detail: strings.Join(k.Reasons, "; "),
-			Rule: "each operation takes effect at one moment between its request and its reply. So it sees every write that was acknowledged before it began"}
+			Rule: "each operation takes effect at one moment between its request and its reply. " +
+				"So it sees every write that was acknowledged before it began"}
 		f.Summary = fmt.Sprintf("The replies about key %s contradict each other or the committed log", quote(k.Key))
 		if last := k.VisibleWith(); last != nil {
 			f.Reply, f.Unsure = last, true
@@ -62,7 +63,9 @@ func firstWrongReply(history []lin.Operation, visibleAt int64) Evidence {
 	if hasRepeatedWrites(history) {
 		return Evidence{}
 	}
-	for _, o := range lastReplies(history, mostSuspects, func(o *lin.Operation) bool { return observes(o) && o.Return <= visibleAt }) {
+	for _, o := range lastReplies(history, mostSuspects, func(o *lin.Operation) bool {
+		return observes(o) && o.Return <= visibleAt
+	}) {
 		if e := contradiction(history, o); e.Reply != nil {
 			return e
 		}
@@ -113,7 +116,8 @@ func missedWrite(history []lin.Operation, later *lin.Operation) *lin.Operation {
 		return nil
 	}
 	return lastBefore(history, later.Call, func(o *lin.Operation) bool {
-		return isWrite(o) && o.Receipt != nil && o.Receipt.Shard == later.Receipt.Shard && o.Receipt.Index > later.Receipt.Index &&
+		return isWrite(o) && o.Receipt != nil && o.Receipt.Shard == later.Receipt.Shard &&
+			o.Receipt.Index > later.Receipt.Index &&
 			o.Output.Revision != later.Output.Revision
 	})
 }
@@ -136,7 +140,8 @@ func hasRepeatedWrites(history []lin.Operation) bool {
 // lastBefore returns the matching operation that was acknowledged last before a time, or nil.
 func lastBefore(history []lin.Operation, at int64, matches func(*lin.Operation) bool) (last *lin.Operation) {
 	for i := range history {
-		if o := &history[i]; o.Outcome == lin.Applied && o.Return < at && matches(o) && (last == nil || o.Return > last.Return) {
+		o := &history[i]
+		if o.Outcome == lin.Applied && o.Return < at && matches(o) && (last == nil || o.Return > last.Return) {
 			last = o
 		}
 	}
@@ -148,7 +153,8 @@ func lastBefore(history []lin.Operation, at int64, matches func(*lin.Operation) 
 func replacement(history []lin.Operation, read *lin.Operation) (old, newer *lin.Operation) {
 	i := slices.IndexFunc(history, func(o lin.Operation) bool {
 		return o.Outcome == lin.Applied && o.Return < read.Call && o.Output.Revision == read.Output.Revision &&
-			(o.Kind == lin.Get && o.Output.Value == read.Output.Value || isWrite(&o) && o.Input.Value == read.Output.Value)
+			((o.Kind == lin.Get && o.Output.Value == read.Output.Value) ||
+				(isWrite(&o) && o.Input.Value == read.Output.Value))
 	})
 	if i < 0 {
 		return nil, nil
@@ -166,7 +172,8 @@ func undeletedWrite(history []lin.Operation, read *lin.Operation) *lin.Operation
 		return isWrite(o) && o.Kind != lin.Delete
 	})
 	if write == nil || slices.ContainsFunc(history, func(o lin.Operation) bool {
-		return o.Kind == lin.Delete && o.Call <= read.Return && (o.Outcome == lin.Unknown || o.Outcome == lin.Applied && o.Return >= write.Call)
+		return o.Kind == lin.Delete && o.Call <= read.Return &&
+			(o.Outcome == lin.Unknown || (o.Outcome == lin.Applied && o.Return >= write.Call))
 	}) {
 		return nil
 	}

@@ -32,13 +32,14 @@ func run(ctx context.Context, args []string, log io.Writer) error {
 	flags.SetOutput(log)
 	output := flags.String("o", "", "write the program to `FILE`")
 	vet := flags.Bool("vet", false, "vet the program for wasip1")
-	work := flags.String("work", "", "`DIRECTORY` for patched copies of modules (default: in the user's cache directory)")
+	work := flags.String("work", "",
+		"`DIRECTORY` for patched copies of modules (default: in the user's cache directory)")
 	root := flags.String("root", ".", "`DIRECTORY` of go.mod")
 	pkg := flags.String("package", "./cmd/kvorum", "main package to build")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if *output == "" && !*vet || flags.NArg() > 0 {
+	if (*output == "" && !*vet) || flags.NArg() > 0 {
 		flags.Usage()
 		return fmt.Errorf("wasmbuild: give -o FILE, -vet or both, and nothing else")
 	}
@@ -61,6 +62,7 @@ func run(ctx context.Context, args []string, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(log, "%s: %.1f MB in %.1f s\n", filepath.Clean(*output), float64(info.Size())/1e6, time.Since(start).Seconds())
+	fmt.Fprintf(log, "%s: %.1f MB in %.1f s\n",
+		filepath.Clean(*output), float64(info.Size())/1e6, time.Since(start).Seconds())
 	return nil
 }

@@ -50,7 +50,9 @@ const applicationPrefix = "~"
 // IsOfApplication reports whether a key belongs to the Applications, and is therefore not part of
 // the recorded history.
 func IsOfApplication(key string) bool {
-	return slices.ContainsFunc([]string{applicationPrefix, "lease:", "queue:", "election:"}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	return slices.ContainsFunc([]string{applicationPrefix, "lease:", "queue:", "election:"}, func(prefix string) bool {
+		return strings.HasPrefix(key, prefix)
+	})
 }
 
 // WithoutApplications returns the commits whose keys do not belong to the Applications.
@@ -117,14 +119,19 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	}
 	<-ctx.Done()
 	if missing := counted.await(neededBy(a.Features), a.CatchUp); len(missing) > 0 {
-		a.Broken(FeatureProgress.errorf("%s after the last fault, these have occurred fewer than %d times: %q", a.CatchUp, minSuccesses, missing))
+		a.Broken(FeatureProgress.errorf("%s after the last fault, these have occurred fewer than %d times: %q",
+			a.CatchUp, minSuccesses, missing))
 	}
 	stop()
 	defer time.AfterFunc(a.CatchUp, giveUp).Stop()
 	running.Wait()
 	shared.lock.check(a.Broken)
 	_, undecided := shared.registers.check(a.Broken)
-	return ApplicationsReport{Successes: counted.all(), Undecided: undecided, DeadlineReads: shared.deadlines.unchecked}, nil
+	return ApplicationsReport{
+		Successes:     counted.all(),
+		Undecided:     undecided,
+		DeadlineReads: shared.deadlines.unchecked,
+	}, nil
 }
 
 // application is the state of one client of the Applications.
@@ -136,8 +143,9 @@ type application struct {
 	number int
 
 	// The clients of a Set leave the following fields unset.
-	successes    *successes
-	due          context.Context // ends CatchUp after the clients were stopped; by then all outstanding work must be done
+	successes *successes
+	// ends CatchUp after the clients were stopped; by then all outstanding work must be done
+	due          context.Context
 	transport    *http.Transport
 	httpFailures int
 }
@@ -147,7 +155,13 @@ func (a Applications) program(ctx context.Context, number int) (*application, er
 	if err != nil {
 		return nil, err
 	}
-	return &application{Applications: a, ctx: ctx, client: cl, random: rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number: number}, nil
+	return &application{
+		Applications: a,
+		ctx:          ctx,
+		client:       cl,
+		random:       rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)),
+		number:       number,
+	}, nil
 }
 
 // config returns the configuration of the Go client for the application with this number. Different
@@ -157,8 +171,17 @@ func (a Applications) config(number int) client.Config {
 	for i := range a.Endpoints {
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
-	return client.Config{Endpoints: turned, Dial: a.dial, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: (a.Seed+uint64(number))%2 == 0,
-		ConnectTimeout: 2 * time.Second, Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}}
+	return client.Config{
+		Endpoints:       turned,
+		Dial:            a.dial,
+		Token:           a.Token,
+		TLS:             a.TLS,
+		Timeout:         6 * time.Second,
+		AttemptTimeout:  2 * time.Second,
+		AutoIdempotency: (a.Seed+uint64(number))%2 == 0,
+		ConnectTimeout:  2 * time.Second,
+		Retry:           client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
+	}
 }
 
 // newClient returns an additional Go client, whose configuration is modified by change.
@@ -187,7 +210,8 @@ func (p *application) next() bool {
 	pause := time.Duration(p.random.ExpFloat64() * float64(p.Pause))
 	if p.Tick > 0 {
 		const spread = 8 * time.Millisecond // about the time of a transaction
-		pause = time.Until(time.Now().Add(pause+p.Tick).Truncate(p.Tick)) + time.Duration(p.random.Int64N(int64(spread)))
+		pause = time.Until(time.Now().Add(pause+p.Tick).Truncate(p.Tick)) +
+			time.Duration(p.random.Int64N(int64(spread)))
 	}
 	return p.sleep(pause)
 }

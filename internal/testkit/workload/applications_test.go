@@ -16,9 +16,18 @@ func TestWrongCountIsNoticed(t *testing.T) {
 		shows  string
 		good   bool
 	}{
-		{shows: "1", good: true}, {shows: "2", good: true}, {missed: wire.NotApplied}, {shows: "3", good: true},
-		{missed: wire.Unknown}, {missed: wire.Unknown}, {shows: "4", good: true}, {shows: "6", good: true}, {shows: "8", good: true},
-		{shows: "10"}, {shows: "10"}, {shows: ""},
+		{shows: "1", good: true},
+		{shows: "2", good: true},
+		{missed: wire.NotApplied},
+		{shows: "3", good: true},
+		{missed: wire.Unknown},
+		{missed: wire.Unknown},
+		{shows: "4", good: true},
+		{shows: "6", good: true},
+		{shows: "8", good: true},
+		{shows: "10"},
+		{shows: "10"},
+		{shows: ""},
 	} {
 		if step.missed != "" {
 			c.missed(step.missed)
@@ -32,7 +41,12 @@ func TestWrongCountIsNoticed(t *testing.T) {
 // nothing was applied has no successes.
 func TestUndecidedTransactionsAreNoPass(t *testing.T) {
 	write := func(outcome transactions.Outcome, end int64) transactions.Transaction {
-		return transactions.Transaction{Outcome: outcome, Call: 5, Return: end, Operations: []transactions.Operation{{Kind: transactions.Write, Key: "k", Value: "v", Revision: 1}}}
+		return transactions.Transaction{
+			Outcome:    outcome,
+			Call:       5,
+			Return:     end,
+			Operations: []transactions.Operation{{Kind: transactions.Write, Key: "k", Value: "v", Revision: 1}},
+		}
 	}
 	for name, test := range map[string]struct {
 		only        transactions.Transaction
@@ -43,7 +57,12 @@ func TestUndecidedTransactionsAreNoPass(t *testing.T) {
 		"nothing applied":       {write(transactions.NotApplied, 6), 0, false},
 		"ends before it begins": {write(transactions.Applied, 4), 0, true},
 	} {
-		r := registers{history: transactions.History{Model: transactions.Revisions, Transactions: []transactions.Transaction{test.only}}}
+		r := registers{
+			history: transactions.History{
+				Model:        transactions.Revisions,
+				Transactions: []transactions.Transaction{test.only},
+			},
+		}
 		judged, undecided := r.check(func(err error) { t.Errorf("%s: %v", name, err) })
 		if judged != test.judged || (undecided != "") != test.isUndecided {
 			t.Errorf("%s: %d judged, undecided: %q", name, judged, undecided)
@@ -55,9 +74,14 @@ func TestUndecidedTransactionsAreNoPass(t *testing.T) {
 // unchecked.
 func TestUnconfirmedWriteLeavesAValidHistory(t *testing.T) {
 	recorded := transactions.Transaction{Call: 1, Return: 2, Operations: []transactions.Operation{
-		{Kind: transactions.Write, Key: "a", Value: "v"}, {Kind: transactions.Read, Key: "b"}, {Kind: transactions.Write, Key: "c", Value: "v"},
+		{Kind: transactions.Write, Key: "a", Value: "v"},
+		{Kind: transactions.Read, Key: "b"},
+		{Kind: transactions.Write, Key: "c", Value: "v"},
 	}}
-	record(&recorded, wire.TransactionReply{Succeeded: true, Results: []wire.BatchResult{{Revision: 15}, {Revision: 3, HasValue: true, Value: []byte("w")}, {}}}, nil)
+	record(&recorded, wire.TransactionReply{
+		Succeeded: true,
+		Results:   []wire.BatchResult{{Revision: 15}, {Revision: 3, HasValue: true, Value: []byte("w")}, {}},
+	}, nil)
 	if err := recorded.Validate(transactions.Revisions); err != nil || recorded.Outcome != transactions.Unknown {
 		t.Errorf("%+v: %v", recorded, err)
 	}

@@ -33,7 +33,14 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for i, key := range b.Keys {
-		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Dial: network.Dial, Token: b.Token, TLS: b.TLS, Timeout: b.Limit, AttemptTimeout: b.Limit})
+		cl, err := client.New(client.Config{
+			Endpoints:      []string{b.Endpoints[i%len(b.Endpoints)]},
+			Dial:           network.Dial,
+			Token:          b.Token,
+			TLS:            b.TLS,
+			Timeout:        b.Limit,
+			AttemptTimeout: b.Limit,
+		})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}
@@ -45,7 +52,12 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 			defer cl.Close()
 			for range turn {
 				w.written++
-				w.execute(&lin.Operation{Key: key, Client: w.number, Kind: lin.Put, Input: lin.Input{Value: fmt.Sprintf("%d-%d", w.number, w.written)}})
+				w.execute(&lin.Operation{
+					Key:    key,
+					Client: w.number,
+					Kind:   lin.Put,
+					Input:  lin.Input{Value: fmt.Sprintf("%d-%d", w.number, w.written)},
+				})
 			}
 		})
 	}

@@ -57,7 +57,13 @@ func TestAvailabilityProbeContinuesWhenAnEndpointHangs(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
 	defer stop()
 	all := &tally{ended: map[lin.Outcome]int{}, clients: map[int]bool{}, enough: stop}
-	probe := AvailabilityProbe{First: 10, Endpoints: []string{hangs.URL, serves.URL}, Keys: []string{"a", "b", "c", "d"}, Every: 5 * time.Millisecond, Limit: 300 * time.Millisecond}
+	probe := AvailabilityProbe{
+		First:     10,
+		Endpoints: []string{hangs.URL, serves.URL},
+		Keys:      []string{"a", "b", "c", "d"},
+		Every:     5 * time.Millisecond,
+		Limit:     300 * time.Millisecond,
+	}
 	if err := probe.Run(ctx, all); err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,11 @@ func (w *worker) backupStep() bool {
 // prefix is one byte shorter than that of ordinary listings, so by default it covers all keys.
 func (w *worker) nextBackup() *lin.Operation {
 	key := w.Keys[w.backups.random.IntN(len(w.Keys))]
-	return &lin.Operation{Client: w.number, Kind: lin.List, Listing: &lin.Listing{Snapshot: true, Prefix: key[:min(len(key), w.PrefixBytes-1)]}}
+	return &lin.Operation{
+		Client:  w.number,
+		Kind:    lin.List,
+		Listing: &lin.Listing{Snapshot: true, Prefix: key[:min(len(key), w.PrefixBytes-1)]},
+	}
 }
 
 // backup takes a backup. It may be interrupted, but must never contain wrong data.
@@ -107,8 +111,13 @@ const (
 // restoreLines returns the operations that restore every second key.
 func restoreLines(keys []string) (lines []wire.BatchOperation) {
 	for i := 0; i < len(keys); i += 2 {
-		lines = append(lines, wire.BatchOperation{Op: "restore", Key: []byte(keys[i]), Value: []byte("restored:" + keys[i]),
-			Revision: restoredRevision + uint64(i), BaseRevision: restoreBaseRevision})
+		lines = append(lines, wire.BatchOperation{
+			Op:           "restore",
+			Key:          []byte(keys[i]),
+			Value:        []byte("restored:" + keys[i]),
+			Revision:     restoredRevision + uint64(i),
+			BaseRevision: restoreBaseRevision,
+		})
 	}
 	return lines
 }
@@ -174,7 +183,8 @@ func (w *worker) allRestored(ctx context.Context, lines []wire.BatchOperation) b
 	all := err == nil
 	for _, r := range results {
 		if r.Status == http.StatusConflict {
-			w.reportUnexpected(RestoreOnce.errorf("a restore was refused, and nobody else had written: %s", r.Problem.Detail))
+			w.reportUnexpected(RestoreOnce.errorf("a restore was refused, and nobody else had written: %s",
+				r.Problem.Detail))
 		}
 		all = all && r.Outcome == wire.Applied
 	}

@@ -31,15 +31,18 @@ func (w *worker) batch(timeout time.Duration) {
 		recordLine(o, results[i])
 		w.recorder.Returned(numbers[i], o)
 		w.remember(o)
-		if problem := results[i].Problem; problem != nil && (isUnexpectedCode(problem.Code) || w.FullTimeout && o.Output.Result == "") {
-			w.reportUnexpected(ValidRequest.errorf("a well formed line of a batch, %s, was refused: %s", o, problem.Detail))
+		problem := results[i].Problem
+		if problem != nil && (isUnexpectedCode(problem.Code) || (w.FullTimeout && o.Output.Result == "")) {
+			w.reportUnexpected(ValidRequest.errorf("a well formed line of a batch, %s, was refused: %s",
+				o, problem.Detail))
 		}
 	}
-	if isUnexpected(err) || w.FullTimeout && err != nil {
+	if isUnexpected(err) || (w.FullTimeout && err != nil) {
 		w.reportUnexpected(ValidRequest.errorf("a well formed batch was refused: %v", err))
 	}
 	if late := outOfOrder(list); late != nil {
-		w.reportUnexpected(BatchOrder.errorf("%s took effect before an operation on the key that stood before it in its batch", late))
+		w.reportUnexpected(
+			BatchOrder.errorf("%s took effect before an operation on the key that stood before it in its batch", late))
 	}
 }
 
@@ -77,7 +80,12 @@ func (w *worker) nextInBatch(key string) *lin.Operation {
 }
 
 func batchLine(o *lin.Operation) wire.BatchOperation {
-	line := wire.BatchOperation{Op: "put", Key: []byte(o.Key), Value: []byte(o.Input.Value), IdempotencyKey: o.Input.IdempotencyKey}
+	line := wire.BatchOperation{
+		Op:             "put",
+		Key:            []byte(o.Key),
+		Value:          []byte(o.Input.Value),
+		IdempotencyKey: o.Input.IdempotencyKey,
+	}
 	switch o.Kind {
 	case lin.Get:
 		line.Op, line.Value = "get", nil
@@ -100,7 +108,12 @@ func batchLine(o *lin.Operation) wire.BatchOperation {
 // history.
 func recordLine(o *lin.Operation, result wire.BatchResult) {
 	if problem := result.Problem; problem != nil {
-		recordOutcome(o, wire.Receipt{}, &client.Error{Outcome: result.Outcome, Code: problem.Code, Status: result.Status, Problem: problem})
+		recordOutcome(o, wire.Receipt{}, &client.Error{
+			Outcome: result.Outcome,
+			Code:    problem.Code,
+			Status:  result.Status,
+			Problem: problem,
+		})
 		return
 	}
 	o.Outcome = lin.Outcome(result.Outcome)
@@ -120,7 +133,7 @@ func outOfOrder(list []*lin.Operation) *lin.Operation {
 			continue
 		}
 		made := o.Kind != lin.Get && o.Output.Result == lin.OK
-		if told < last[o.Key] || made && told == last[o.Key] {
+		if told < last[o.Key] || (made && told == last[o.Key]) {
 			return o
 		}
 		last[o.Key] = told

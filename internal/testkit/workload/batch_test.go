@@ -46,11 +46,30 @@ func TestBatchResultsAreRecorded(t *testing.T) {
 		outcome lin.Outcome
 		output  lin.Output
 	}{
-		"put":            {lin.Put, wire.BatchResult{Outcome: wire.Applied, Revision: 5}, lin.Applied, lin.Output{Result: lin.OK, Revision: 5}},
-		"get":            {lin.Get, wire.BatchResult{Outcome: wire.Applied, Revision: 5, Value: []byte("v"), HasValue: true}, lin.Applied, lin.Output{Result: lin.OK, Value: "v", Revision: 5}},
-		"get absent":     {lin.Get, refused(wire.CodeNotFound, wire.Applied, 0), lin.Applied, lin.Output{Result: lin.Absent}},
-		"delete absent":  {lin.Delete, refused(wire.CodeNotFound, wire.NotApplied, 0), lin.NotApplied, lin.Output{Result: lin.Absent}},
-		"cas refused":    {lin.CAS, refused(wire.CodePreconditionFailed, wire.NotApplied, 9), lin.NotApplied, lin.Output{Result: lin.PreconditionFailed, Revision: 9}},
+		"put": {
+			lin.Put,
+			wire.BatchResult{Outcome: wire.Applied, Revision: 5},
+			lin.Applied,
+			lin.Output{Result: lin.OK, Revision: 5},
+		},
+		"get": {
+			lin.Get,
+			wire.BatchResult{Outcome: wire.Applied, Revision: 5, Value: []byte("v"), HasValue: true},
+			lin.Applied,
+			lin.Output{Result: lin.OK, Value: "v", Revision: 5},
+		},
+		"get absent": {
+			lin.Get, refused(wire.CodeNotFound, wire.Applied, 0), lin.Applied, lin.Output{Result: lin.Absent},
+		},
+		"delete absent": {
+			lin.Delete, refused(wire.CodeNotFound, wire.NotApplied, 0), lin.NotApplied, lin.Output{Result: lin.Absent},
+		},
+		"cas refused": {
+			lin.CAS,
+			refused(wire.CodePreconditionFailed, wire.NotApplied, 9),
+			lin.NotApplied,
+			lin.Output{Result: lin.PreconditionFailed, Revision: 9},
+		},
 		"overloaded":     {lin.Put, refused(wire.CodeOverloaded, wire.NotApplied, 0), lin.NotApplied, lin.Output{}},
 		"lost":           {lin.Put, wire.BatchResult{Outcome: wire.Unknown}, lin.Unknown, lin.Output{}},
 		"never answered": {lin.Get, wire.BatchResult{Outcome: wire.NotApplied}, lin.NotApplied, lin.Output{}},
@@ -72,7 +91,11 @@ func TestBatchResultsOutOfOrder(t *testing.T) {
 		return &lin.Operation{Kind: lin.Put, Key: key, Output: lin.Output{Result: lin.OK, Revision: revision}}
 	}
 	refused := func(key string, present uint64) *lin.Operation {
-		return &lin.Operation{Kind: lin.CAS, Key: key, Output: lin.Output{Result: lin.PreconditionFailed, Revision: present}}
+		return &lin.Operation{
+			Kind:   lin.CAS,
+			Key:    key,
+			Output: lin.Output{Result: lin.PreconditionFailed, Revision: present},
+		}
 	}
 	tests := map[string]struct {
 		list []*lin.Operation
@@ -119,7 +142,12 @@ func TestConditionalReads(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	w, err := newWorker(Config{Seed: 1, Endpoints: []string{server.URL}, EndpointsOnly: true, Unexpected: func(error) { asked["wrong"]++ }}, 0, false, nil)
+	w, err := newWorker(Config{
+		Seed:          1,
+		Endpoints:     []string{server.URL},
+		EndpointsOnly: true,
+		Unexpected:    func(error) { asked["wrong"]++ },
+	}, 0, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,14 +157,25 @@ func TestConditionalReads(t *testing.T) {
 		if i == 300 && asked["wrong"] > 0 {
 			t.Errorf("%d answers were taken for wrong", asked["wrong"])
 		}
-		w.remember(&lin.Operation{Kind: lin.Put, Key: "k", Input: lin.Input{Value: "seven"}, Output: lin.Output{Result: lin.OK, Revision: 7}})
+		w.remember(&lin.Operation{
+			Kind:   lin.Put,
+			Key:    "k",
+			Input:  lin.Input{Value: "seven"},
+			Output: lin.Output{Result: lin.OK, Revision: 7},
+		})
 		if i%2 == 0 {
-			w.remember(&lin.Operation{Kind: lin.Get, Key: "k", Output: lin.Output{Result: lin.OK, Value: "six", Revision: 6}})
+			w.remember(&lin.Operation{
+				Kind:   lin.Get,
+				Key:    "k",
+				Output: lin.Output{Result: lin.OK, Value: "six", Revision: 6},
+			})
 		}
 		o := &lin.Operation{Kind: lin.Get, Key: "k"}
 		receipt, err := w.do(t.Context(), o)
 		recordOutcome(o, receipt, err)
-		if saysNothing := o.Outcome == lin.NotApplied && o.Output == (lin.Output{}) && i%2 == 0; !saysNothing && (o.Outcome != lin.Applied || o.Output != (lin.Output{Result: lin.OK, Value: "seven", Revision: 7})) {
+		saysNothing := o.Outcome == lin.NotApplied && o.Output == (lin.Output{}) && i%2 == 0
+		if !saysNothing &&
+			(o.Outcome != lin.Applied || o.Output != (lin.Output{Result: lin.OK, Value: "seven", Revision: 7})) {
 			t.Fatalf("read %d: %s, %+v: %v", i, o.Outcome, o.Output, err)
 		}
 	}

@@ -32,7 +32,8 @@ func (p *application) storeInBulk() {
 		p.eventually(func() error {
 			listed, err := p.keysWithPrefix(prefix)
 			if err == nil && (ttl == 0 || time.Since(called) < p.leastLife(ttl)) && !slices.Equal(listed, keys) {
-				p.Broken(ListingExact.errorf("a listing of %s has %d keys, which are not the %d that were stored", prefix, len(listed), len(keys)))
+				p.Broken(ListingExact.errorf("a listing of %s has %d keys, which are not the %d that were stored",
+					prefix, len(listed), len(keys)))
 			}
 			return err
 		})
@@ -54,7 +55,13 @@ func (p *application) putMany(prefix string, ttl time.Duration) (keys []string, 
 			last += i % 7
 		}
 		keys = append(keys, fmt.Sprintf("%s%04d%c", prefix, i, last))
-		puts = append(puts, wire.BatchOperation{Op: "put", Key: []byte(keys[i]), TTL: uint64(ttl.Milliseconds()), IdempotencyKey: prefix, IdempotencyNumber: uint64(i + 1)})
+		puts = append(puts, wire.BatchOperation{
+			Op:                "put",
+			Key:               []byte(keys[i]),
+			TTL:               uint64(ttl.Milliseconds()),
+			IdempotencyKey:    prefix,
+			IdempotencyNumber: uint64(i + 1),
+		})
 	}
 	// Resend the failed puts, as kvorum import does. CodeIdempotencyPassed means that an earlier
 	// attempt has already executed the put.

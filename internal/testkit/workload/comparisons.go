@@ -50,9 +50,11 @@ func (p *application) compare() {
 			value, generation = "", generation+1
 			continue
 		case reply.Succeeded != (wrong > 1):
-			p.Broken(TransactionResult.errorf("a transaction whose comparison %d is wrong (2 and 3: none) ended with %+v", wrong, reply))
+			p.Broken(TransactionResult.errorf(
+				"a transaction whose comparison %d is wrong (2 and 3: none) ended with %+v", wrong, reply))
 		case !reply.Succeeded && (string(reply.Results[0].Value) != value || string(reply.Results[1].Value) != value):
-			p.Broken(TransactionResult.errorf("two keys are %q and %q, and were left as %q", reply.Results[0].Value, reply.Results[1].Value, value))
+			p.Broken(TransactionResult.errorf("two keys are %q and %q, and were left as %q",
+				reply.Results[0].Value, reply.Results[1].Value, value))
 		}
 		p.succeeded(Compared)
 		if reply.Succeeded {
@@ -78,7 +80,8 @@ func (p *application) readInTurn(running context.Context, gets []wire.BatchOpera
 		}
 		n, _ := strconv.Atoi(string(item.Value)) // an absent key counts as 0
 		if n < highest {
-			p.Broken(TransactionAtomicity.errorf("%s has %d, after a key that is written together with it had %d", key, n, highest))
+			p.Broken(TransactionAtomicity.errorf("%s has %d, after a key that is written together with it had %d",
+				key, n, highest))
 		}
 		highest = max(highest, n)
 	}

@@ -87,7 +87,8 @@ func (c *calls) missing(api *openapi3.T, isListed func(string) bool) (missing []
 			}
 			for _, p := range slices.Concat(item.Parameters, operation.Parameters) {
 				name := p.Value.Name
-				if p.Value.In != "path" && !c.sent[call+" "+strings.ToLower(name)] && !isListed(name) && !isListed(call+"?"+name) {
+				if p.Value.In != "path" && !c.sent[call+" "+strings.ToLower(name)] && !isListed(name) &&
+					!isListed(call+"?"+name) {
 					missing = append(missing, call+"?"+name)
 				}
 			}
@@ -120,7 +121,9 @@ func TestEachCallIsSentOrListed(t *testing.T) {
 			}
 			stop()
 		})
-		features := slices.DeleteFunc(Features(), func(f Feature) bool { return f.Name == FeatureTokens || f.Name == FeatureBulk })
+		features := slices.DeleteFunc(Features(), func(f Feature) bool {
+			return f.Name == FeatureTokens || f.Name == FeatureBulk
+		})
 		a := Applications{Features: features, CatchUp: 30 * time.Second, Broken: func(err error) { t.Error(err) }}
 		runFeatures(ctx, t, a, tappedConn{sent: c.note, received: func([]byte) {}})
 	})
@@ -136,12 +139,14 @@ func TestEachPartOfTheClientIsUsedOrListed(t *testing.T) {
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		uses["Client."+method.Name] = `\b(c|cl|client|own)\.` + method.Name + `\b`
 	}
-	for _, option := range regexp.MustCompile(`func ([A-Z]\w*)\(.*\) Option `).FindAllStringSubmatch(textOf(t, "../../../client/*.go"), -1) {
+	for _, option := range regexp.MustCompile(`func ([A-Z]\w*)\(.*\) Option `).
+		FindAllStringSubmatch(textOf(t, "../../../client/*.go"), -1) {
 		uses["client."+option[1]] = `\bclient\.` + option[1] + `\(`
 	}
 	for _, settings := range []any{client.Config{}, client.RetryPolicy{}, client.ListOptions{}, client.WatchOptions{}} {
 		for field := range reflect.TypeOf(settings).Fields() {
-			uses[reflect.TypeOf(settings).Name()+"."+field.Name] = `\b(` + field.Name + `: |(c|options)\.` + field.Name + `\b.* = )`
+			uses[reflect.TypeOf(settings).Name()+"."+
+				field.Name] = `\b(` + field.Name + `: |(c|options)\.` + field.Name + `\b.* = )`
 		}
 	}
 	for name, use := range uses {

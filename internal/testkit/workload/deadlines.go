@@ -65,7 +65,15 @@ func (d *deadlines) run(p *application) {
 // touch sometimes reads or compares the key in a transaction, which usually spans shards. That must
 // not change the key's expiry.
 func (p *application) touch(key string) {
-	t := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: fmt.Appendf(nil, "%stouched-%c", applicationPrefix, 'a'+p.random.IntN(4)), Value: []byte("x")}}}
+	t := wire.TransactionRequest{
+		Then: []wire.BatchOperation{
+			{
+				Op:    "put",
+				Key:   fmt.Appendf(nil, "%stouched-%c", applicationPrefix, 'a'+p.random.IntN(4)),
+				Value: []byte("x"),
+			},
+		},
+	}
 	switch p.random.IntN(4) {
 	case 0:
 		t.Then = append(t.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
@@ -83,7 +91,9 @@ func (p *application) touch(key string) {
 // later.
 func (d *deadlines) follow(p *application, r DeadlineRead) {
 	wasAbsent := false
-	for _, offset := range []time.Duration{-100 * time.Millisecond, deadlineSlack + time.Millisecond, 300 * time.Millisecond} {
+	for _, offset := range []time.Duration{
+		-100 * time.Millisecond, deadlineSlack + time.Millisecond, 300 * time.Millisecond,
+	} {
 		if !await.Sleep(p.ctx, time.Until(r.Deadline.Add(offset))) {
 			return
 		}
@@ -119,7 +129,8 @@ func (p *application) isPresent(key string) (bool, error) {
 		return false, nil
 	case 1:
 		_, err := p.client.Delete(ctx, key, client.IfRevision(wire.MaxBaseRevision)) // no key has this revision
-		if refusal := (*client.Error)(nil); errors.Is(err, client.ErrPreconditionFailed) && errors.As(err, &refusal) && refusal.Problem != nil {
+		refusal := (*client.Error)(nil)
+		if errors.Is(err, client.ErrPreconditionFailed) && errors.As(err, &refusal) && refusal.Problem != nil {
 			return refusal.Problem.Revision > 0, nil
 		}
 		return true, err
@@ -135,9 +146,18 @@ func (p *application) isPresent(key string) (bool, error) {
 // not expire too early.
 func (p *application) expire() {
 	for n := 0; p.next(); n++ {
-		key, ttl := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26), time.Duration(200+p.random.IntN(2000))*time.Millisecond
+		key := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26)
+		ttl := time.Duration(200+p.random.IntN(2000)) * time.Millisecond
 		start := time.Now()
-		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "put", Key: []byte(key), Value: []byte("x"), TTL: uint64(ttl.Milliseconds()), IdempotencyKey: client.NewIdempotencyKey()}}, client.OnlyThisCall())
+		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{
+			{
+				Op:             "put",
+				Key:            []byte(key),
+				Value:          []byte("x"),
+				TTL:            uint64(ttl.Milliseconds()),
+				IdempotencyKey: client.NewIdempotencyKey(),
+			},
+		}, client.OnlyThisCall())
 		p.check(err)
 		if results[0].Outcome != wire.Applied {
 			continue

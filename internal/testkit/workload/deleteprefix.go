@@ -50,11 +50,12 @@ func (p *application) deleteAndCheck(prefix string, keys []string) {
 		if matches {
 			matching++
 		}
-		if results[i].Outcome != wire.Applied || matches && outcome == wire.Unknown {
+		if results[i].Outcome != wire.Applied || (matches && outcome == wire.Unknown) {
 			continue
 		}
 		if stays := !matches || outcome == wire.NotApplied; results[i].HasValue != stays {
-			p.Broken(PrefixDelete.errorf("after a delete of the prefix %s with the outcome %q, %s exists: %t", prefix, outcome, key, results[i].HasValue))
+			p.Broken(PrefixDelete.errorf("after a delete of the prefix %s with the outcome %q, %s exists: %t",
+				prefix, outcome, key, results[i].HasValue))
 		}
 	}
 	if err == nil {

@@ -63,7 +63,9 @@ func (w *worker) get(ctx context.Context, o *lin.Operation) (wire.Receipt, error
 	if err == nil {
 		o.Output = lin.Output{Result: lin.OK, Value: string(item.Value), Revision: item.Revision}
 		if asked.unmet(item.Revision) {
-			w.reportUnexpected(ConditionalRead.errorf("%s was answered with revision %d against its condition, revision %d", o, item.Revision, asked.revision))
+			w.reportUnexpected(ConditionalRead.errorf(
+				"%s was answered with revision %d against its condition, revision %d",
+				o, item.Revision, asked.revision))
 		}
 	}
 	if unchanged, receipt := notModified(err); unchanged {
@@ -109,7 +111,7 @@ func (c readCondition) option() []client.Option {
 
 // unmet reports whether the condition excludes a reply with a value of this revision.
 func (c readCondition) unmet(revision uint64) bool {
-	return c.ifChanged && revision == c.revision || c.ifSame && revision != c.revision
+	return (c.ifChanged && revision == c.revision) || (c.ifSame && revision != c.revision)
 }
 
 // notModified reports whether the reply says that the key has not changed.
@@ -130,7 +132,11 @@ func (w *worker) list(ctx context.Context, o *lin.Operation) error {
 		if IsOfApplication(item.Key) {
 			continue
 		}
-		o.Listing.Items = append(o.Listing.Items, lin.Item{Key: item.Key, Value: string(item.Value), Revision: item.Revision})
+		o.Listing.Items = append(o.Listing.Items, lin.Item{
+			Key:      item.Key,
+			Value:    string(item.Value),
+			Revision: item.Revision,
+		})
 	}
 	o.Output.Result = lin.OK
 	return nil
@@ -145,7 +151,8 @@ func isUnexpected(err error) bool {
 
 func isUnexpectedCode(code wire.Code) bool {
 	switch code {
-	case wire.CodeInvalidRequest, wire.CodeNoSuchPath, wire.CodeMethodNotAllowed, wire.CodeKeyTooLong, wire.CodeValueTooLarge, wire.CodeIdempotencyMismatch, wire.CodeInternal:
+	case wire.CodeInvalidRequest, wire.CodeNoSuchPath, wire.CodeMethodNotAllowed, wire.CodeKeyTooLong,
+		wire.CodeValueTooLarge, wire.CodeIdempotencyMismatch, wire.CodeInternal:
 		return true
 	}
 	return false
@@ -172,7 +179,13 @@ func recordOutcome(o *lin.Operation, receipt wire.Receipt, err error) {
 	}
 	o.Node = receipt.Node
 	if receipt.Node != "" {
-		o.Receipt = &lin.Receipt{Shard: uint32(receipt.Shard), Epoch: receipt.Epoch, Term: receipt.Term, Index: receipt.Index, Consistency: receipt.ConsistencyHeader()}
+		o.Receipt = &lin.Receipt{
+			Shard:       uint32(receipt.Shard),
+			Epoch:       receipt.Epoch,
+			Term:        receipt.Term,
+			Index:       receipt.Index,
+			Consistency: receipt.ConsistencyHeader(),
+		}
 	}
 }
 

@@ -17,8 +17,13 @@ import (
 func TestUnexpectedErrorsAreRecognized(t *testing.T) {
 	for code := range wire.Codes {
 		want := map[wire.Code]bool{
-			wire.CodeInvalidRequest: true, wire.CodeNoSuchPath: true, wire.CodeMethodNotAllowed: true, wire.CodeKeyTooLong: true,
-			wire.CodeValueTooLarge: true, wire.CodeIdempotencyMismatch: true, wire.CodeInternal: true,
+			wire.CodeInvalidRequest:      true,
+			wire.CodeNoSuchPath:          true,
+			wire.CodeMethodNotAllowed:    true,
+			wire.CodeKeyTooLong:          true,
+			wire.CodeValueTooLarge:       true,
+			wire.CodeIdempotencyMismatch: true,
+			wire.CodeInternal:            true,
 		}[code]
 		if wrong := isUnexpected(fmt.Errorf("put: %w", &client.Error{Code: code})); wrong != want {
 			t.Errorf("%s: %t", code, wrong)
@@ -53,7 +58,13 @@ func TestShortAttemptTimeoutRepeatsTheWrite(t *testing.T) {
 		}))
 		endpoints := []string{quick.URL, quick.URL}
 		endpoints[number%2] = silent.URL // each client begins with the endpoint of its number
-		c := Config{Endpoints: endpoints, AttemptTimeout: time.Hour, OperationTimeout: time.Second, ShortAttemptTimeout: 200 * time.Millisecond, EndpointsOnly: true}
+		c := Config{
+			Endpoints:           endpoints,
+			AttemptTimeout:      time.Hour,
+			OperationTimeout:    time.Second,
+			ShortAttemptTimeout: 200 * time.Millisecond,
+			EndpointsOnly:       true,
+		}
 		if hasty {
 			c.OperationTimeout = time.Minute // only the other client is meant to reach it
 		}

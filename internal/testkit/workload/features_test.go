@@ -75,7 +75,8 @@ func TestWrongRepliesBreakTheirPromise(t *testing.T) {
 				}
 			}
 			falsify := func(b []byte) { copy(b, bytes.ReplaceAll(b, []byte(test.right), []byte(test.wrong))) }
-			runFeatures(ctx, t, Applications{Features: features, Pause: 100 * time.Millisecond, Broken: broken}, tappedConn{sent: func([]byte) {}, received: falsify})
+			runFeatures(ctx, t, Applications{Features: features, Pause: 100 * time.Millisecond, Broken: broken},
+				tappedConn{sent: func([]byte) {}, received: falsify})
 			if ctx.Err() != context.Canceled {
 				t.Errorf("%q in place of %q was not noticed", test.wrong, test.right)
 			}

@@ -86,13 +86,16 @@ func (p *application) handOver() {
 	})
 	defer holder.Close()
 	for n := 0; p.next(); n++ {
-		name, take := fmt.Sprintf("handover%d-%d", p.number, n), oneOf[claimer](p.random, claimLock, claimLock, claimLeadership, claimJob)
+		name := fmt.Sprintf("handover%d-%d", p.number, n)
+		take := oneOf[claimer](p.random, claimLock, claimLock, claimLeadership, claimJob)
 		isCut.Store(false) // the timer of the last round may have fired late
 		first, err := take(p.ctx, holder, name, true)
 		if p.check(err); err != nil {
 			continue
 		}
-		end := oneOf(p.random, func() { p.cutOff(name, first, &isCut) }, func() { p.check(first.release(context.Background())) })
+		end := oneOf(p.random, func() { p.cutOff(name, first, &isCut) }, func() {
+			p.check(first.release(context.Background()))
+		})
 		ending := time.AfterFunc(oneOf(p.random, 0, handoverTTL/50, handoverTTL/2, handoverTTL*3/2), end)
 		second, err := take(p.due, p.client, name, false)
 		ending.Stop()
@@ -116,7 +119,8 @@ func (p *application) cutOff(name string, held claim, isCut *atomic.Bool) {
 	select {
 	case <-held.holder.Lost():
 	case <-time.After(handoverTTL * 92 / 100):
-		p.Broken(LockExclusion.errorf("the holder of %s cannot renew it, and does not give up after nine tenths of its time to live", name))
+		p.Broken(LockExclusion.errorf(
+			"the holder of %s cannot renew it, and does not give up after nine tenths of its time to live", name))
 	}
 }
 
@@ -141,7 +145,8 @@ func (p *application) checkSuccessor(name string, first, second claim) {
 	select {
 	case <-first.holder.Lost():
 	case <-time.After(grace):
-		p.Broken(LockExclusion.errorf("%s has two holders, with the tokens %d and %d", name, first.holder.Token(), second.holder.Token()))
+		p.Broken(LockExclusion.errorf("%s has two holders, with the tokens %d and %d",
+			name, first.holder.Token(), second.holder.Token()))
 	}
 }
 
@@ -180,7 +185,8 @@ func (p *application) lineUp() {
 			})
 			for tickets := []string(nil); len(tickets) <= i && isInTime(); {
 				time.Sleep(30 * time.Millisecond)
-				tickets, _ = p.keysWithPrefix(applicationPrefix + name + "/queue/") // after an error, the loop tries again
+				// after an error, the loop tries again
+				tickets, _ = p.keysWithPrefix(applicationPrefix + name + "/queue/")
 			}
 		}
 		p.check(first.Release(context.Background()))

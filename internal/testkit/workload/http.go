@@ -41,7 +41,8 @@ func (r httpReply) String() string { return fmt.Sprintf("%d %.200q", r.status, r
 // isFinal reports whether the reply is a definite answer, as opposed to a temporary failure that a
 // fault may have caused.
 func (r httpReply) isFinal() bool {
-	return r.status != 0 && r.status <= http.StatusInternalServerError && r.status != http.StatusTooManyRequests && r.problem.Code != wire.CodeTransactionConflict
+	return r.status != 0 && r.status <= http.StatusInternalServerError && r.status != http.StatusTooManyRequests &&
+		r.problem.Code != wire.CodeTransactionConflict
 }
 
 func (a Applications) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -52,7 +53,13 @@ func (a Applications) dial(ctx context.Context, address string) (net.Conn, error
 }
 
 func (a Applications) newTransport() *http.Transport {
-	return &http.Transport{TLSClientConfig: a.TLS, DisableCompression: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return a.dial(ctx, address) }}
+	return &http.Transport{
+		TLSClientConfig:    a.TLS,
+		DisableCompression: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return a.dial(ctx, address)
+		},
+	}
 }
 
 // request sends r. It keeps using the same node until that node fails to give a final reply.
@@ -95,8 +102,10 @@ func (p *application) requestAt(endpoint, token string, r httpRequest) httpReply
 	reply := httpReply{status: response.StatusCode, header: response.Header, body: string(body)}
 	isProblem := reply.status >= http.StatusBadRequest && r.method != http.MethodHead
 	outcome := wire.Outcome(reply.header.Get(wire.HeaderOutcome))
-	if isProblem && (json.Unmarshal(body, &reply.problem) != nil || reply.problem.Status != reply.status || reply.problem.Outcome != outcome) ||
-		reply.isFinal() && strings.HasPrefix(r.target, "/v1/") && (!outcome.Valid() || reply.header.Get(wire.HeaderRequestID) != id) {
+	if (isProblem && (json.Unmarshal(body, &reply.problem) != nil || reply.problem.Status != reply.status ||
+		reply.problem.Outcome != outcome)) ||
+		(reply.isFinal() && strings.HasPrefix(r.target, "/v1/") &&
+			(!outcome.Valid() || reply.header.Get(wire.HeaderRequestID) != id)) {
 		p.Broken(HTTPReply.errorf("%s got %s with the headers %v", r, reply, reply.header))
 	}
 	return reply

@@ -37,14 +37,18 @@ func (p *application) count() {
 			continue
 		}
 		if again, _ := increment(own.key, once); again != nil && string(again) != string(sum) {
-			p.Broken(ExactlyOnce.errorf("an increment of %s gave %s, and %s when it was repeated under its idempotency key", own.key, sum, again))
+			p.Broken(ExactlyOnce.errorf(
+				"an increment of %s gave %s, and %s when it was repeated under its idempotency key",
+				own.key, sum, again))
 		}
 	}
 }
 
 // incrementInBatch increments the key by a batch. sum is nil if the new value is not known.
 func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
-	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "increment", Key: []byte(key), By: 1, IdempotencyKey: idempotencyKey}}, client.OnlyThisCall())
+	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{
+		{Op: "increment", Key: []byte(key), By: 1, IdempotencyKey: idempotencyKey},
+	}, client.OnlyThisCall())
 	p.check(err)
 	if results[0].Outcome != wire.Applied {
 		return nil, results[0].Outcome
@@ -82,7 +86,8 @@ func (c *counter) missed(outcome wire.Outcome) {
 func (c *counter) shows(value []byte) error {
 	n, err := strconv.Atoi(string(value))
 	if err != nil || n <= c.last || n > c.last+1+c.unknown {
-		err = fmt.Errorf("%s shows %q after %d, one increment, and %d that may have counted since", c.key, value, c.last, c.unknown)
+		err = fmt.Errorf("%s shows %q after %d, one increment, and %d that may have counted since",
+			c.key, value, c.last, c.unknown)
 	}
 	c.unknown -= n - c.last - 1
 	c.last = n

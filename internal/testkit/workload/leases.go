@@ -122,7 +122,8 @@ func (l *heldLease) loseKey() {
 	}
 	l.check(l.lease.End(ctx))
 	if item := get(l.client, key); item.isAnswer() && item.Revision != written.Revision {
-		l.Broken(LeaseKeys.errorf("somebody else has written revision %d of %s, and its former lease has made it %s", written.Revision, key, describe(item.found())))
+		l.Broken(LeaseKeys.errorf("somebody else has written revision %d of %s, and its former lease has made it %s",
+			written.Revision, key, describe(item.found())))
 	}
 }
 

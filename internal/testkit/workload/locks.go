@@ -31,7 +31,10 @@ func (f *fencing) run(p *application) {
 	for p.next() {
 		before := f.begin()
 		waiting, cancel := context.WithTimeout(p.ctx, 10*time.Second)
-		l, err := lock.Acquire(waiting, p.client, "lock-s", lock.Options{TTL: 2 * time.Second, Prefix: applicationPrefix})
+		l, err := lock.Acquire(waiting, p.client, "lock-s", lock.Options{
+			TTL:    2 * time.Second,
+			Prefix: applicationPrefix,
+		})
 		cancel()
 		p.check(err)
 		if err != nil {
@@ -79,7 +82,9 @@ func (f *fencing) got(token, before uint64) error {
 func (f *fencing) write(p *application, l *lock.Lock) {
 	reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{
 		Compare: []wire.Comparison{l.Condition()},
-		Then:    []wire.BatchOperation{{Op: "put", Key: []byte(fencedKey), Value: strconv.AppendUint(nil, l.Token(), 10)}},
+		Then: []wire.BatchOperation{
+			{Op: "put", Key: []byte(fencedKey), Value: strconv.AppendUint(nil, l.Token(), 10)},
+		},
 	})
 	p.check(err)
 	if err != nil || !reply.Succeeded || reply.Replayed || reply.Results[0].Revision == 0 {
@@ -96,7 +101,9 @@ func (f *fencing) check(broken func(error)) {
 	for _, revision := range slices.Sorted(maps.Keys(f.writes)) {
 		token := f.writes[revision]
 		if token < latest {
-			broken(LockFencing.errorf("the holder of a lock with token %d wrote revision %d, after a holder with token %d", token, revision, latest))
+			broken(LockFencing.errorf(
+				"the holder of a lock with token %d wrote revision %d, after a holder with token %d",
+				token, revision, latest))
 		}
 		latest = max(latest, token)
 	}
@@ -109,7 +116,9 @@ func (p *application) waitInQueue() {
 	// that it cannot read.
 	const name, ttl = "lock-u", 1500 * time.Millisecond
 	for p.next() {
-		ticket, start := fmt.Sprintf("%s%s/queue/%012d-%c", applicationPrefix, name, 2+p.random.IntN(100), 'a'+p.random.IntN(26)), time.Now()
+		ticket := fmt.Sprintf("%s%s/queue/%012d-%c",
+			applicationPrefix, name, 2+p.random.IntN(100), 'a'+p.random.IntN(26))
+		start := time.Now()
 		_, err := p.client.Put(p.ctx, ticket, nil, client.TTL(ttl))
 		p.check(err)
 		if err != nil {
@@ -123,7 +132,8 @@ func (p *application) waitInQueue() {
 			continue
 		}
 		if waited := time.Since(start); waited < p.leastLife(ttl) {
-			p.Broken(LockFairness.errorf("a lock was taken %s after an earlier waiter had stored %s for %s", waited, ticket, ttl))
+			p.Broken(LockFairness.errorf("a lock was taken %s after an earlier waiter had stored %s for %s",
+				waited, ticket, ttl))
 		}
 		p.check(l.Release(context.Background()))
 	}

@@ -162,17 +162,24 @@ func (k *ownedKey) shows(promise Promise, item *client.Item, from int, hasExpiry
 		}
 		return nil
 	}
-	return promise.errorf("%.60q was read as %s; since %s ago it is %s", k.name, describe(item), time.Since(k.now().earliest), k.now())
+	return promise.errorf("%.60q was read as %s; since %s ago it is %s",
+		k.name, describe(item), time.Since(k.now().earliest), k.now())
 }
 
 // expect predicts the result of the write o, which was called at the given time. It returns the new
 // version, or the error code with which the write must be refused.
 func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version, refusal wire.Code) {
 	old := k.now()
-	if o.IfAbsent && old.isPresent() || o.IfPresent && !old.isPresent() || o.IfRevision != nil && (!old.isPresent() || old.revision != *o.IfRevision) {
+	if (o.IfAbsent && old.isPresent()) || (o.IfPresent && !old.isPresent()) ||
+		(o.IfRevision != nil && (!old.isPresent() || old.revision != *o.IfRevision)) {
 		return next, wire.CodePreconditionFailed
 	}
-	next = version{kind: wire.EventPut, value: o.Value, earliest: called, expiry: expiry{time.Duration(o.TTL) * time.Millisecond, called, o.ExpiresAt}}
+	next = version{
+		kind:     wire.EventPut,
+		value:    o.Value,
+		earliest: called,
+		expiry:   expiry{time.Duration(o.TTL) * time.Millisecond, called, o.ExpiresAt},
+	}
 	switch {
 	case o.Op == "put":
 	case o.Op == "increment" && !old.isPresent():
@@ -206,7 +213,8 @@ func sum(n *big.Int, o wire.BatchOperation) ([]byte, wire.Code) {
 	if n == nil {
 		return nil, wire.CodeNotANumber
 	}
-	if !n.Add(n, big.NewInt(o.By)).IsInt64() || o.Min != nil && n.Int64() < *o.Min || o.Max != nil && n.Int64() > *o.Max {
+	if !n.Add(n, big.NewInt(o.By)).IsInt64() || (o.Min != nil && n.Int64() < *o.Min) ||
+		(o.Max != nil && n.Int64() > *o.Max) {
 		return nil, wire.CodeNumberRange
 	}
 	return []byte(n.String()), ""
@@ -217,12 +225,12 @@ func (k *ownedKey) holds(c wire.Comparison) bool {
 	v := k.now()
 	if c.Greater != nil || c.Less != nil {
 		n := v.number()
-		return n != nil && (c.Greater != nil && n.Int64() > *c.Greater || c.Less != nil && n.Int64() < *c.Less)
+		return n != nil && ((c.Greater != nil && n.Int64() > *c.Greater) || (c.Less != nil && n.Int64() < *c.Less))
 	}
 	if !v.isPresent() {
 		return c.Absent
 	}
-	return c.Present || c.HasValue && bytes.Equal(c.Value, v.value) || c.Revision != 0 && c.Revision == v.revision
+	return c.Present || (c.HasValue && bytes.Equal(c.Value, v.value)) || (c.Revision != 0 && c.Revision == v.revision)
 }
 
 // add makes a version the current one.
@@ -232,7 +240,10 @@ func (k *ownedKey) add(v version) {
 	k.versions = append(k.versions[:k.current], v)
 	switch {
 	case v.ttl > 0:
-		k.versions = append(k.versions, version{kind: wire.EventExpired, earliest: v.since.Add(leastLife(v.ttl, k.clockError))})
+		k.versions = append(k.versions, version{
+			kind:     wire.EventExpired,
+			earliest: v.since.Add(leastLife(v.ttl, k.clockError)),
+		})
 	case v.deadline.Equal(pastDeadline()):
 		k.add(version{kind: wire.EventExpired, earliest: v.earliest})
 	}
@@ -268,7 +279,8 @@ func (k *ownedKey) contradiction(o wire.BatchOperation, r result, next version, 
 	switch {
 	case r.code != refusal:
 		return fmt.Sprintf("want the error code %q", refusal)
-	case refusal == wire.CodePreconditionFailed && ((r.Revision > 0) != old.isPresent() || r.Revision > 0 && old.revision > 0 && r.Revision != old.revision):
+	case refusal == wire.CodePreconditionFailed &&
+		((r.Revision > 0) != old.isPresent() || (r.Revision > 0 && old.revision > 0 && r.Revision != old.revision)):
 		return "the refusal must name the present revision"
 	case refusal != "":
 	case r.Revision == 0 && next.isPresent() && !r.mayLackRevision:

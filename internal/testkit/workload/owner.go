@@ -44,8 +44,10 @@ type step = func(*owner)
 
 func allSteps() []step {
 	return []step{
-		(*owner).writeOne, (*owner).readOne, (*owner).callTogether, (*owner).sendBatch, (*owner).sendSequenced, (*owner).transact, (*owner).race,
-		(*owner).repeatOne, (*owner).deletePrefix, (*owner).list, (*owner).readWeakly, (*owner).backUp, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).pauseWatch,
+		(*owner).writeOne, (*owner).readOne, (*owner).callTogether, (*owner).sendBatch, (*owner).sendSequenced,
+		(*owner).transact, (*owner).race,
+		(*owner).repeatOne, (*owner).deletePrefix, (*owner).list, (*owner).readWeakly, (*owner).backUp,
+		(*owner).readByHTTP, (*owner).writeByHTTP, (*owner).pauseWatch,
 	}
 }
 
@@ -53,7 +55,13 @@ func allSteps() []step {
 // They mostly take the steps in focus.
 func owners(watchers int, focus ...step) func(*sharedState) []program {
 	run := func(p *application) {
-		o := &owner{application: p, style: drawStyle(p.random), prefix: fmt.Sprintf("%sown%d/", applicationPrefix, p.number), busy: make(chan struct{}, 1), keys: map[string]*ownedKey{}}
+		o := &owner{
+			application: p,
+			style:       drawStyle(p.random),
+			prefix:      fmt.Sprintf("%sown%d/", applicationPrefix, p.number),
+			busy:        make(chan struct{}, 1),
+			keys:        map[string]*ownedKey{},
+		}
 		p.Pause, p.Tick = p.Pause/3, 0 // a sole writer's steps are cheap, and do not compete with other clients
 		o.own = p.newClient(p.number+1, o.style.configure)
 		defer o.own.Close()
@@ -143,7 +151,11 @@ func (o *owner) replaceKeys() {
 	})
 	for len(o.active) < o.style.keys {
 		if name := o.drawName(); o.keys[name] == nil && !isDeleted(name) && len(name) <= wire.MaxKeyBytes {
-			o.keys[name] = &ownedKey{name: name, clockError: o.ClockError, versions: []version{{kind: wire.EventDeleted}}}
+			o.keys[name] = &ownedKey{
+				name:       name,
+				clockError: o.ClockError,
+				versions:   []version{{kind: wire.EventDeleted}},
+			}
 			o.active = append(o.active, o.keys[name])
 		}
 	}

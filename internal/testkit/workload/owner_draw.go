@@ -31,10 +31,15 @@ type ownerStyle struct {
 
 func drawStyle(random *rand.Rand) ownerStyle {
 	s := ownerStyle{
-		keys: oneOf(random, 4, 6, 10, 16), valueBytes: oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxAutoBatchValueBytes+1, 70_000),
-		expiresIn: oneOf(random, 2, 2, 4, 10), onceIn: oneOf(random, 1, 2, 3),
-		direct: random.IntN(4) == 0, noAutoBatch: random.IntN(8) == 0, autoIdempotency: random.IntN(5) == 0, staleByDefault: random.IntN(4) == 0,
-		attemptTimeout: oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
+		keys:            oneOf(random, 4, 6, 10, 16),
+		valueBytes:      oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxAutoBatchValueBytes+1, 70_000),
+		expiresIn:       oneOf(random, 2, 2, 4, 10),
+		onceIn:          oneOf(random, 1, 2, 3),
+		direct:          random.IntN(4) == 0,
+		noAutoBatch:     random.IntN(8) == 0,
+		autoIdempotency: random.IntN(5) == 0,
+		staleByDefault:  random.IntN(4) == 0,
+		attemptTimeout:  oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
 	}
 	// Use consecutive last bytes. Neighboring slots are in different shards, and a split separates
 	// more of them.
@@ -46,7 +51,10 @@ func drawStyle(random *rand.Rand) ownerStyle {
 }
 
 func (s ownerStyle) configure(c *client.Config) {
-	c.DirectRouting, c.DisableAutoBatch, c.AutoIdempotency, c.AttemptTimeout = s.direct, s.noAutoBatch, s.autoIdempotency, s.attemptTimeout
+	c.DirectRouting = s.direct
+	c.DisableAutoBatch = s.noAutoBatch
+	c.AutoIdempotency = s.autoIdempotency
+	c.AttemptTimeout = s.attemptTimeout
 	if s.staleByDefault {
 		c.Consistency = wire.Stale
 	}
@@ -59,7 +67,8 @@ func (o *owner) unique() uint64 {
 
 // drawText returns a random string that may need escaping in paths, queries, JSON or event streams.
 func (o *owner) drawText() string {
-	return oneOf(o.random, "", "", "x", "a b+c", "%2F%", "?a=b&c#", "/../", "//", "\"\\", "\n\r", "\x00", "\xff\xff", "ü€\u2028", "/increment", `"complete"`)
+	return oneOf(o.random, "", "", "x", "a b+c", "%2F%",
+		"?a=b&c#", "/../", "//", "\"\\", "\n\r", "\x00", "\xff\xff", "ü€\u2028", "/increment", `"complete"`)
 }
 
 // drawName generates a key. Many of these keys extend another key, or differ from one only in the
@@ -129,7 +138,10 @@ func (o *owner) drawExpiry() (ttl uint64, deadline time.Time) {
 
 // drawOperation returns an operation without a condition, as in a transaction.
 func (o *owner) drawOperation(k *ownedKey, mayRead bool) wire.BatchOperation {
-	op := wire.BatchOperation{Key: []byte(k.name), Op: oneOf(o.random, "put", "put", "put", "increment", "increment", "expiry", "delete")}
+	op := wire.BatchOperation{
+		Key: []byte(k.name),
+		Op:  oneOf(o.random, "put", "put", "put", "increment", "increment", "expiry", "delete"),
+	}
 	if _, refusal := k.expect(op, time.Now()); refusal != "" && o.random.IntN(3) > 0 {
 		op.Op = "put"
 	}
@@ -145,7 +157,7 @@ func (o *owner) drawOperation(k *ownedKey, mayRead bool) wire.BatchOperation {
 		op.By = oneOf[int64](o.random, 1, 1, 1, 1, 7, 7, -1, -1, -300, 0, math.MaxInt64, math.MinInt64)
 		op.Min, op.Max = o.drawBounds(k, op.By)
 	}
-	if o.random.IntN(o.style.expiresIn) == 0 || op.Op == "expiry" && o.random.IntN(2) == 0 {
+	if o.random.IntN(o.style.expiresIn) == 0 || (op.Op == "expiry" && o.random.IntN(2) == 0) {
 		op.TTL, op.ExpiresAt = o.drawExpiry()
 	}
 	return op
@@ -207,14 +219,17 @@ const unusedRevision = wire.MaxBaseRevision
 // drawRevision returns the current revision of the key, the previous one, or unusedRevision.
 func (o *owner) drawRevision(k *ownedKey) uint64 {
 	present := k.now().revision
-	return cmp.Or(oneOf(o.random, present, present, present, k.versions[max(0, k.current-1)].revision, 0), unusedRevision)
+	return cmp.Or(oneOf(o.random, present, present, present, k.versions[max(0, k.current-1)].revision, 0),
+		unusedRevision)
 }
 
 // drawComparison returns a random comparison on the key that evaluates to holds.
 func (o *owner) drawComparison(k *ownedKey, holds bool) wire.Comparison {
 	for {
 		value := k.now().value
-		c := oneOf(o.random, wire.Comparison{Absent: true}, wire.Comparison{Present: true}, wire.Comparison{Revision: o.drawRevision(k)},
+		c := oneOf(o.random, wire.Comparison{Absent: true}, wire.Comparison{Present: true}, wire.Comparison{
+			Revision: o.drawRevision(k),
+		},
 			wire.Comparison{Greater: new(o.drawNear(k, 0))}, wire.Comparison{Less: new(o.drawNear(k, 0))},
 			wire.Comparison{HasValue: true, Value: oneOf(o.random, value, value, value[:len(value)/2], nil)})
 		if c.Key = []byte(k.name); k.holds(c) == holds {
@@ -227,7 +242,9 @@ func (o *owner) drawComparison(k *ownedKey, holds bool) wire.Comparison {
 // them.
 func (o *owner) drawTransaction(keys []*ownedKey) (t wire.TransactionRequest) {
 	written := o.random.IntN(len(keys))
-	failing := o.random.IntN(3 * len(keys)) // at most one is meant to fail, because an ignored comparison is only noticed if all others hold
+	// at most one is meant to fail, because an ignored comparison is only noticed if all others
+	// hold
+	failing := o.random.IntN(3 * len(keys))
 	for i, k := range keys {
 		if i == failing || o.random.IntN(2) == 0 {
 			t.Compare = append(t.Compare, o.drawComparison(k, i != failing && o.random.IntN(20) > 0))

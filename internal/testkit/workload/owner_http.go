@@ -30,7 +30,10 @@ type httpRead struct {
 func (o *owner) drawRead(v version) httpRead {
 	value, tag, other := string(v.value), tagOf(v.revision), tagOf(v.revision+1)
 	if !v.isPresent() {
-		return oneOf(o.random, httpRead{header: []string{"If-Match", "*"}, status: 412}, httpRead{header: []string{"If-None-Match", "*"}, status: 404})
+		return oneOf(o.random, httpRead{header: []string{"If-Match", "*"}, status: 412}, httpRead{
+			header: []string{"If-None-Match", "*"},
+			status: 404,
+		})
 	}
 	reads := []httpRead{
 		{[]string{"If-Match", other + ", " + tag}, 200, value},
@@ -48,13 +51,15 @@ func (o *owner) readByHTTP() {
 	want := o.drawRead(v)
 	request := httpRequest{method: method, target: pathOf(k.name), header: want.header}
 	got := o.request(request)
-	if !got.isFinal() || k.mayExpireBy(time.Now()) || v.isPresent() && v.revision == 0 {
+	if !got.isFinal() || k.mayExpireBy(time.Now()) || (v.isPresent() && v.revision == 0) {
 		return
 	}
 	o.succeeded(ReadByHTTP)
-	hasBody := got.body == want.body || method == http.MethodHead && got.header.Get("Content-Length") == strconv.Itoa(len(want.body))
+	hasBody := got.body == want.body ||
+		(method == http.MethodHead && got.header.Get("Content-Length") == strconv.Itoa(len(want.body)))
 	if got.status != want.status || (got.status < 400 && (!hasBody || got.header.Get("ETag") != tagOf(v.revision))) {
-		o.Broken(ConditionalRead.errorf("%s got %s with %v; the key is %s, so want %d %.30q", request, got, got.header, v, want.status, want.body))
+		o.Broken(ConditionalRead.errorf("%s got %s with %v; the key is %s, so want %d %.30q",
+			request, got, got.header, v, want.status, want.body))
 	}
 }
 
@@ -155,17 +160,36 @@ func (o *owner) sendInvalid() {
 	comparison := fmt.Sprintf(`{"key":"%sinvalid","absent":true}`, o.prefix)
 	request := oneOf(o.random,
 		httpRequest{method: "PUT", target: pathOf(o.prefix + strings.Repeat("k", wire.MaxKeyBytes+1-len(o.prefix)))},
-		httpRequest{method: "PUT", target: path + oneOf(o.random, "?ttl=0s", "?ttl=-1s", "?ttl=1h&expires_at=2100-01-01T00:00:00Z", "?tll=1h")},
+		httpRequest{
+			method: "PUT",
+			target: path + oneOf(o.random, "?ttl=0s", "?ttl=-1s", "?ttl=1h&expires_at=2100-01-01T00:00:00Z", "?tll=1h"),
+		},
 		httpRequest{method: "PUT", target: path, header: []string{"If-Match", oneOf(o.random, "", "4", `"1", "2"`)}},
 		httpRequest{method: "PUT", target: path, header: []string{"If-None-Match", `"1"`}},
-		httpRequest{method: "PUT", target: path, header: []string{wire.HeaderCluster, "0123456789abcdef0123456789abcdef"}},
-		httpRequest{method: "PUT", target: path, header: []string{"Origin", "https://other.example", "Sec-Fetch-Site", "cross-site"}},
+		httpRequest{
+			method: "PUT",
+			target: path,
+			header: []string{wire.HeaderCluster, "0123456789abcdef0123456789abcdef"},
+		},
+		httpRequest{
+			method: "PUT",
+			target: path,
+			header: []string{"Origin", "https://other.example", "Sec-Fetch-Site", "cross-site"},
+		},
 		httpRequest{method: "POST", target: path + oneOf(o.random, "/increment?by=1.5", "/expiry")},
 		httpRequest{method: "DELETE", target: oneOf(o.random, "/v1/kv", "/v1/kv?prefix=")},
-		httpRequest{method: "GET", target: "/v1/kv?" + oneOf(o.random, "cursor=AAAA", "limit=-1", "consistency=bounded")},
+		httpRequest{
+			method: "GET",
+			target: "/v1/kv?" + oneOf(o.random, "cursor=AAAA", "limit=-1", "consistency=bounded"),
+		},
 		httpRequest{method: "POST", target: "/v1/txn", body: `{"then":[` + put + "," + put + `]}`},
 		httpRequest{method: "POST", target: "/v1/txn", body: `{"comparisons":[],"then":[` + put + `]}`},
-		httpRequest{method: "POST", target: "/v1/txn", body: `{"compare":[` + strings.Repeat(comparison+",", wire.MaxTransactionKeys-1) + comparison + `],"then":[` + put + `]}`})
+		httpRequest{
+			method: "POST",
+			target: "/v1/txn",
+			body: `{"compare":[` + strings.Repeat(comparison+",", wire.MaxTransactionKeys-1) + comparison +
+				`],"then":[` + put + `]}`,
+		})
 	if got := o.request(request); got.isFinal() && got.problem.Outcome != wire.NotApplied {
 		o.Broken(InvalidRequest.errorf("%s got %s", request, got))
 	}

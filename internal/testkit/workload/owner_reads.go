@@ -18,7 +18,10 @@ func (o *owner) readOne() {
 }
 
 func (o *owner) read(k *ownedKey) {
-	o.execute(ReadResult, oneOf[sender](o.random, sendAsCalls, sendAsCalls, sendAsBatch), wire.BatchOperation{Op: "get", Key: []byte(k.name)})
+	o.execute(ReadResult, oneOf[sender](o.random, sendAsCalls, sendAsCalls, sendAsBatch), wire.BatchOperation{
+		Op:  "get",
+		Key: []byte(k.name),
+	})
 }
 
 // oldest returns the index of the oldest version of the key that a read with consistency c may
@@ -75,7 +78,9 @@ func (o *owner) list() {
 		o.writeOne()
 	}
 	o.check(o.checkListing(client.ListOptions{
-		Prefix: oneOf(o.random, o.prefix, o.prefix, o.drawPrefix()), Limit: oneOf(o.random, 0, 0, 1, 3, 7), PageSize: oneOf(o.random, 0, 0, 2, 3, 5),
+		Prefix:      oneOf(o.random, o.prefix, o.prefix, o.drawPrefix()),
+		Limit:       oneOf(o.random, 0, 0, 1, 3, 7),
+		PageSize:    oneOf(o.random, 0, 0, 2, 3, 5),
 		Consistency: oneOf(o.random, wire.Linearizable, wire.Linearizable, wire.Linearizable, wire.Stale),
 	}))
 }
@@ -114,7 +119,8 @@ func (o *owner) compareItems(promise Promise, options client.ListOptions, items 
 		}
 	}
 	if len(items) > 0 {
-		return promise.errorf("%.60q came twice or out of order, or is no key with the prefix %.60q", items[0].Key, options.Prefix)
+		return promise.errorf("%.60q came twice or out of order, or is no key with the prefix %.60q",
+			items[0].Key, options.Prefix)
 	}
 	return nil
 }
@@ -126,14 +132,18 @@ func (o *owner) backUp() {
 		return
 	}
 	if _, items, ok := o.takeBackup(o.prefix); ok {
-		o.report(o.compareItems(BackupContents, client.ListOptions{Prefix: o.prefix, Consistency: wire.Linearizable}, items))
+		o.report(o.compareItems(BackupContents, client.ListOptions{
+			Prefix:      o.prefix,
+			Consistency: wire.Linearizable,
+		}, items))
 	}
 }
 
 // takeBackup takes a backup and returns its keys with the prefix, in order. ok reports whether the
 // backup is complete and covers all shards.
 func (p *application) takeBackup(prefix string) (header archive.Header, items []client.Item, ok bool) {
-	err := oneOf(p.random, p.client.Backup, p.client.Backup, p.client.PartialBackup)(context.Background(), func(in io.Reader) error {
+	err := oneOf(p.random, p.client.Backup, p.client.Backup,
+		p.client.PartialBackup)(context.Background(), func(in io.Reader) error {
 		r, err := archive.NewReader(in)
 		if err != nil {
 			return err
@@ -144,7 +154,8 @@ func (p *application) takeBackup(prefix string) (header archive.Header, items []
 				return err
 			}
 			if e.Revision > header.HighestRevision {
-				p.Broken(BackupContents.errorf("%.60q has revision %d, above the highest of the backup, %d", e.Key, e.Revision, header.HighestRevision))
+				p.Broken(BackupContents.errorf("%.60q has revision %d, above the highest of the backup, %d",
+					e.Key, e.Revision, header.HighestRevision))
 			}
 			if strings.HasPrefix(string(e.Key), prefix) {
 				items = append(items, itemOf(e))
@@ -159,5 +170,12 @@ func (p *application) takeBackup(prefix string) (header archive.Header, items []
 }
 
 func itemOf(e wire.Entry) client.Item {
-	return client.Item{Key: string(e.Key), Value: slices.Clone(e.Value), Revision: e.Revision, ExpiresIn: time.Duration(e.TTL) * time.Millisecond, ExpiresAt: e.ExpiresAt, IsPrefix: e.Kind == wire.CommonPrefix}
+	return client.Item{
+		Key:       string(e.Key),
+		Value:     slices.Clone(e.Value),
+		Revision:  e.Revision,
+		ExpiresIn: time.Duration(e.TTL) * time.Millisecond,
+		ExpiresAt: e.ExpiresAt,
+		IsPrefix:  e.Kind == wire.CommonPrefix,
+	}
 }

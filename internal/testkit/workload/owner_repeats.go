@@ -45,7 +45,8 @@ func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 		send = sendAsBatch
 	case draw == 0:
 		o.lookUp(op.IdempotencyKey, func(found wire.IdempotencyResult) bool {
-			return found.Outcome == first.outcome && (first.code != "" || first.Revision == 0 || found.Revision == first.Revision)
+			return found.Outcome == first.outcome &&
+				(first.code != "" || first.Revision == 0 || found.Revision == first.Revision)
 		})
 		return
 	case draw == 1:
@@ -57,9 +58,10 @@ func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 	}
 	r := send(c, []wire.BatchOperation{op})[0]
 	o.succeededIf(r.isAnswer(), Repeated)
-	isSame := !r.isFirst && r.code == first.code && bytes.Equal(r.Value, first.Value) && (r.Revision == first.Revision || op.Op == "delete") &&
+	isSame := !r.isFirst && r.code == first.code && bytes.Equal(r.Value, first.Value) &&
+		(r.Revision == first.Revision || op.Op == "delete") &&
 		(op.Op != "put" || (r.status == http.StatusCreated) == (first.status == http.StatusCreated))
-	if r.isAnswer() && !isSame || isUnexpectedCode(r.code) {
+	if (r.isAnswer() && !isSame) || isUnexpectedCode(r.code) {
 		o.Broken(ExactlyOnce.errorf("%s got %s, and its repeat got %s", describeOperation(op), first, r))
 	}
 }
@@ -89,8 +91,9 @@ func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 func (o *owner) lookUp(idempotencyKey string, isRight func(wire.IdempotencyResult) bool) {
 	found, err := o.own.Operation(context.Background(), idempotencyKey)
 	o.check(err)
-	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrConflict) || err == nil && !isRight(found) {
-		o.Broken(OperationLookup.errorf("the answered write under %q was looked up as %+v, %v", idempotencyKey, found, err))
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrConflict) || (err == nil && !isRight(found)) {
+		o.Broken(OperationLookup.errorf("the answered write under %q was looked up as %+v, %v",
+			idempotencyKey, found, err))
 	}
 }
 
@@ -113,8 +116,9 @@ func (t *sentTransaction) repeat() {
 		reply, err := t.attempt(c, t.request)
 		t.check(err)
 		t.succeededIf(err == nil, Repeated)
-		if err == nil && (!reply.Replayed || reply.Succeeded != t.reply.Succeeded) || resultOfError(err).isAnswer() {
-			t.Broken(ExactlyOnce.errorf("the transaction under %q got succeeded=%t; its repeat got succeeded=%t, replayed=%t, %v",
+		if (err == nil && (!reply.Replayed || reply.Succeeded != t.reply.Succeeded)) || resultOfError(err).isAnswer() {
+			t.Broken(ExactlyOnce.errorf(
+				"the transaction under %q got succeeded=%t; its repeat got succeeded=%t, replayed=%t, %v",
 				t.idempotencyKey, t.reply.Succeeded, reply.Succeeded, reply.Replayed, err))
 		}
 	}

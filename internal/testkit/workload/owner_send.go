@@ -29,7 +29,7 @@ type result struct {
 // isAnswer reports whether the operation was executed, or refused because of the key's state.
 func (r result) isAnswer() bool {
 	refusals := []wire.Code{wire.CodeNotFound, wire.CodePreconditionFailed, wire.CodeNotANumber, wire.CodeNumberRange}
-	return r.outcome == wire.Applied || r.outcome == wire.NotApplied && slices.Contains(refusals, r.code)
+	return r.outcome == wire.Applied || (r.outcome == wire.NotApplied && slices.Contains(refusals, r.code))
 }
 
 // found returns the item that a get returned, or nil if the get returned an error code.
@@ -52,7 +52,11 @@ func describeOperation(o wire.BatchOperation) string {
 }
 
 func resultOfLine(line wire.BatchResult) result {
-	r := result{Item: client.Item{Value: line.Value, Revision: line.Revision}, outcome: line.Outcome, status: line.Status}
+	r := result{
+		Item:    client.Item{Value: line.Value, Revision: line.Revision},
+		outcome: line.Outcome,
+		status:  line.Status,
+	}
 	if line.Problem != nil {
 		r.code, r.Revision = line.Problem.Code, line.Problem.Revision
 	}
@@ -61,7 +65,8 @@ func resultOfLine(line wire.BatchResult) result {
 
 func resultOfError(err error) result {
 	e, ok := errors.AsType[*client.Error](err)
-	if !ok || e.Outcome == wire.Applied && e.Code == "" { // for example, an increment that was applied but did not return its sum
+	// for example, an increment that was applied but did not return its sum
+	if !ok || (e.Outcome == wire.Applied && e.Code == "") {
 		return result{outcome: wire.Unknown}
 	}
 	r := result{outcome: e.Outcome, code: e.Code, status: e.Status}

@@ -68,7 +68,9 @@ func (t *sentTransaction) key(name []byte) *ownedKey { return t.keys[string(name
 func (t *sentTransaction) isPredictable() bool {
 	isOpen := func(name []byte) bool { return t.key(name).isUnknown || t.key(name).mayExpireBy(time.Now()) }
 	return !slices.ContainsFunc(t.request.Compare, func(c wire.Comparison) bool { return isOpen(c.Key) }) &&
-		!slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(o wire.BatchOperation) bool { return isOpen(o.Key) })
+		!slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(o wire.BatchOperation) bool {
+			return isOpen(o.Key)
+		})
 }
 
 // expect predicts whether the comparisons hold and which operations they select. refusals lists the
@@ -99,8 +101,10 @@ func (t *sentTransaction) judge() error {
 			t.key(op.Key).isUnknown = t.key(op.Key).isUnknown || op.Op != "get"
 		}
 		return nil
-	case t.reply.Succeeded != holds || len(refusals) > 0 || !t.reply.Replayed && len(t.reply.Results) != len(operations):
-		return TransactionResult.errorf("a transaction ended with succeeded=%t and %d results; want %t and %d, or the refusals %q",
+	case t.reply.Succeeded != holds || len(refusals) > 0 ||
+		(!t.reply.Replayed && len(t.reply.Results) != len(operations)):
+		return TransactionResult.errorf(
+			"a transaction ended with succeeded=%t and %d results; want %t and %d, or the refusals %q",
 			t.reply.Succeeded, len(t.reply.Results), holds, len(operations), refusals)
 	}
 	return t.apply(operations)
@@ -193,7 +197,8 @@ func judgeInAnyOrder(keys []*ownedKey, a, b judgment) error {
 	other, errOther := try(b, a)
 	switch {
 	case errOne != nil && errOther != nil:
-		return TransactionIsolation.errorf("no order explains two concurrent requests: %v; or else: %v", errOne, errOther)
+		return TransactionIsolation.errorf("no order explains two concurrent requests: %v; or else: %v",
+			errOne, errOther)
 	case errOne != nil:
 		one = other
 	case errOther != nil:
@@ -201,9 +206,11 @@ func judgeInAnyOrder(keys []*ownedKey, a, b judgment) error {
 	}
 	for i, k := range keys {
 		*k = one[i]
-		k.isUnknown = k.isUnknown || other[i].isUnknown || !slices.EqualFunc(k.versions, other[i].versions, func(a, b version) bool {
-			return a.kind == b.kind && a.revision == b.revision && a.expiry == b.expiry && bytes.Equal(a.value, b.value)
-		})
+		k.isUnknown = k.isUnknown || other[i].isUnknown ||
+			!slices.EqualFunc(k.versions, other[i].versions, func(a, b version) bool {
+				return a.kind == b.kind && a.revision == b.revision && a.expiry == b.expiry &&
+					bytes.Equal(a.value, b.value)
+			})
 	}
 	return nil
 }

@@ -67,14 +67,16 @@ func (w *ownerWatcher) run() {
 		w.owner.succeededIf(errors.Is(err, client.ErrWatchGap), WatchGap)
 		w.owner.exclusively(func() {
 			switch draw := w.random.IntN(5); {
-			case draw == 0 || draw > 2 && w.isNarrow() || errors.Is(err, client.ErrWatchGap):
+			case draw == 0 || (draw > 2 && w.isNarrow()) || errors.Is(err, client.ErrWatchGap):
 				w.position = watchPosition{}
 			case draw == 1 && w.old.id != "":
 				w.position, w.old = w.old, w.position
 			}
 		})
-		if !w.owner.sleep(oneOf(w.random, time.Millisecond, time.Millisecond, 100*time.Millisecond, 400*time.Millisecond, 2*time.Second)) {
-			time.Sleep(20 * time.Millisecond) // the run is over and the sole writer waits for this watcher, so pause only briefly
+		if !w.owner.sleep(oneOf(w.random, time.Millisecond, time.Millisecond, 100*time.Millisecond,
+			400*time.Millisecond, 2*time.Second)) {
+			// the run is over and the sole writer waits for this watcher, so pause only briefly
+			time.Sleep(20 * time.Millisecond)
 		}
 	}
 }
@@ -155,7 +157,8 @@ func (w *ownerWatcher) see(e client.Event) error {
 	case w.options.FromNow || e.ID != "":
 		w.early = append(w.early, e)
 	case e.Kind != wire.EventPut || w.state[k.name] != nil:
-		return WatchState.errorf("%q of %.60q came before the watch was ready, and is no part of its first state", e.Kind, k.name)
+		return WatchState.errorf("%q of %.60q came before the watch was ready, and is no part of its first state",
+			e.Kind, k.name)
 	default:
 		w.state[k.name] = &e.Item
 	}
@@ -171,9 +174,12 @@ func (w *ownerWatcher) seeReady(id string) error {
 		for w.options.FromNow && from > 0 && !k.versions[from].hasEvent {
 			from-- // a FromNow watch does not wait for locks, so this version's event may still come
 		}
-		found := k.matching(from, func(v version) bool { return w.options.FromNow || v.hasContent(item) && k.hasExpiry(v, item) })
+		found := k.matching(from, func(v version) bool {
+			return w.options.FromNow || (v.hasContent(item) && k.hasExpiry(v, item))
+		})
 		if len(found) == 0 {
-			return WatchState.errorf("a watch began with %.60q as %s, which was %v", k.name, describe(item), k.versions[from:k.current+1])
+			return WatchState.errorf("a watch began with %.60q as %s, which was %v",
+				k.name, describe(item), k.versions[from:k.current+1])
 		}
 		w.position.seen[k.name] = found
 	}
@@ -197,7 +203,7 @@ func (w *ownerWatcher) seeChange(k *ownedKey, e client.Event) error {
 			continue
 		}
 		switch v := k.versions[i+1]; {
-		case v.revision != 0 && v.revision != e.Item.Revision || e.Item.Revision <= k.versions[i].revision:
+		case (v.revision != 0 && v.revision != e.Item.Revision) || e.Item.Revision <= k.versions[i].revision:
 		case !w.describes(e, k, i+1):
 			promise = WatchEvent
 		case time.Now().Before(v.earliest):
@@ -207,8 +213,10 @@ func (w *ownerWatcher) seeChange(k *ownedKey, e client.Event) error {
 		}
 	}
 	if len(found) == 0 {
-		return promise.errorf("a watcher of %.60q got %q, %s, previously %s; from the last version that it knows, the key had %v",
-			k.name, e.Kind, describe(&e.Item), describe(e.Previous), k.versions[last[0]:min(last[0]+3, len(k.versions))])
+		return promise.errorf(
+			"a watcher of %.60q got %q, %s, previously %s; from the last version that it knows, the key had %v",
+			k.name, e.Kind, describe(&e.Item), describe(e.Previous),
+			k.versions[last[0]:min(last[0]+3, len(k.versions))])
 	}
 	k.saw(found)
 	w.position.seen[k.name] = found
@@ -222,7 +230,8 @@ func (w *ownerWatcher) describes(e client.Event, k *ownedKey, index int) bool {
 	if w.options.Previous {
 		previous = k.versions[index-1]
 	}
-	return e.Kind == v.kind && bytes.Equal(e.Item.Value, v.value) && k.hasExpiry(v, &e.Item) && previous.hasContent(e.Previous)
+	return e.Kind == v.kind && bytes.Equal(e.Item.Value, v.value) && k.hasExpiry(v, &e.Item) &&
+		previous.hasContent(e.Previous)
 }
 
 // checkCaughtUp checks that the watcher has seen every change from before it resumed. It is called
@@ -245,7 +254,8 @@ func (w *ownerWatcher) behind() error {
 	}
 	for _, k := range w.knownKeys() {
 		if last := slices.Max(w.position.of(k)); last < k.current {
-			return WatchProgress.errorf("a watcher of %.60q has seen %s, but not %s", k.name, k.versions[last], k.versions[last+1])
+			return WatchProgress.errorf("a watcher of %.60q has seen %s, but not %s",
+				k.name, k.versions[last], k.versions[last+1])
 		}
 	}
 	return nil
@@ -264,14 +274,18 @@ func (o *owner) pauseWatch() {
 	k := keys[max(0, slices.IndexFunc(keys, func(k *ownedKey) bool { return k.now().isPresent() }))]
 	shorter := client.WatchOptions{Prefix: k.name[:len(k.name)-1]}
 	w := &ownerWatcher{owner: o, began: time.Now(), state: map[string]*client.Item{},
-		options: oneOf(o.random, shorter, shorter, client.WatchOptions{Prefix: k.name}, client.WatchOptions{Key: k.name})}
+		options: oneOf(o.random, shorter, shorter, client.WatchOptions{Prefix: k.name},
+			client.WatchOptions{Key: k.name})}
 	w.options.Previous = o.random.IntN(2) == 0
 	if w.catchUp(); w.position.id == "" {
 		return
 	}
 	o.paused = append(o.paused, w)
 	for range oneOf(o.random, 1, 1, 2) {
-		o.execute(WriteResult, sendAsCalls, oneOf(o.random, o.drawOperation(k, false), wire.BatchOperation{Op: "delete", Key: []byte(k.name)}))
+		o.execute(WriteResult, sendAsCalls, oneOf(o.random, o.drawOperation(k, false), wire.BatchOperation{
+			Op:  "delete",
+			Key: []byte(k.name),
+		}))
 	}
 	o.active = slices.DeleteFunc(o.active, func(other *ownedKey) bool { return other == k })
 }

@@ -11,7 +11,11 @@ import (
 
 // A transaction may be acknowledged before a shard has applied its write (seed 21897).
 func TestOnlyAWatchFromNowMayGetALateEvent(t *testing.T) {
-	for _, c := range []struct{ fromNow, hasEvent, mayCome bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+	for _, c := range []struct{ fromNow, hasEvent, mayCome bool }{
+		{true, false, true},
+		{true, true, false},
+		{false, false, false},
+	} {
 		k := &ownedKey{name: "k", versions: []version{{kind: wire.EventDeleted}}}
 		k.add(version{kind: wire.EventPut, hasEvent: c.hasEvent})
 		w := &ownerWatcher{

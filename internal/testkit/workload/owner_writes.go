@@ -115,7 +115,8 @@ func (o *owner) resolve(send sender, operations []wire.BatchOperation, results [
 		count[string(op.Key)]++
 	}
 	for i, op := range operations {
-		if results[i].outcome != wire.Unknown || op.IdempotencyKey == "" || op.IdempotencyNumber > 0 || count[string(op.Key)] > 1 {
+		if results[i].outcome != wire.Unknown || op.IdempotencyKey == "" || op.IdempotencyNumber > 0 ||
+			count[string(op.Key)] > 1 {
 			continue
 		}
 		r := send(o.own, operations[i:i+1])[0]

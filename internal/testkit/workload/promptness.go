@@ -73,7 +73,9 @@ func (p *application) handOverInTime() {
 			p.check(second.release(ctx))
 		}
 		if lost := <-wasLost; lost || err != nil {
-			return LockProgress.errorf("a holder never keeps its claim for %s and hands it over within %s; lost: %t, the waiter: %v", hold, delay, lost, err)
+			return LockProgress.errorf(
+				"a holder never keeps its claim for %s and hands it over within %s; lost: %t, the waiter: %v",
+				hold, delay, lost, err)
 		}
 		return nil
 	})

@@ -79,9 +79,15 @@ func (l *rangeLister) drawRange() client.ListOptions {
 func (l *rangeLister) drawOptions() client.ListOptions {
 	r := l.drawRange()
 	return client.ListOptions{
-		Prefix: r.Prefix, Start: r.Start, End: r.End, Snapshot: r.Snapshot,
-		Reverse: l.random.IntN(2) == 0, KeysOnly: l.random.IntN(3) == 0, Delimiter: oneOf(l.random, "", "", "/", "a", "\xff", "b/"),
-		Limit: oneOf(l.random, 0, 0, 1, 7), PageSize: oneOf(l.random, 2, 5, 100),
+		Prefix:    r.Prefix,
+		Start:     r.Start,
+		End:       r.End,
+		Snapshot:  r.Snapshot,
+		Reverse:   l.random.IntN(2) == 0,
+		KeysOnly:  l.random.IntN(3) == 0,
+		Delimiter: oneOf(l.random, "", "", "/", "a", "\xff", "b/"),
+		Limit:     oneOf(l.random, 0, 0, 1, 7),
+		PageSize:  oneOf(l.random, 2, 5, 100),
 	}
 }
 
@@ -93,7 +99,7 @@ func lineOf(item client.Item) string {
 func (l *rangeLister) expect(o client.ListOptions) (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(l.present)) {
 		rest, has := strings.CutPrefix(key, o.Prefix)
-		if !has || key < o.Start || o.End != "" && key >= o.End {
+		if !has || key < o.Start || (o.End != "" && key >= o.End) {
 			continue
 		}
 		item := l.present[key]
@@ -142,12 +148,21 @@ func (l *rangeLister) list(o client.ListOptions) {
 // document per page.
 func (l *rangeLister) listByHTTP(o client.ListOptions) {
 	query := url.Values{
-		"prefix": {o.Prefix}, "start": {o.Start}, "end": {o.End}, "delimiter": {o.Delimiter}, "limit": {strconv.Itoa(o.PageSize)},
-		"reverse": {strconv.FormatBool(o.Reverse)}, "keys_only": {strconv.FormatBool(o.KeysOnly)},
+		"prefix":    {o.Prefix},
+		"start":     {o.Start},
+		"end":       {o.End},
+		"delimiter": {o.Delimiter},
+		"limit":     {strconv.Itoa(o.PageSize)},
+		"reverse":   {strconv.FormatBool(o.Reverse)},
+		"keys_only": {strconv.FormatBool(o.KeysOnly)},
 	}
 	var items []client.Item
 	for pages := 1; pages <= 4; pages++ {
-		request := httpRequest{method: "GET", target: "/v1/kv?" + query.Encode(), header: []string{"Accept", "application/json"}}
+		request := httpRequest{
+			method: "GET",
+			target: "/v1/kv?" + query.Encode(),
+			header: []string{"Accept", "application/json"},
+		}
 		got := l.requestAt(oneOf(l.random, l.Endpoints...), l.Token, request)
 		var page struct {
 			Items []wire.Entry

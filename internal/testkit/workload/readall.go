@@ -19,13 +19,29 @@ func ReadAll(ctx context.Context, c Config, r Recorder) error {
 	c.fillDefaults()
 	var failures []error
 	for i, endpoint := range c.Endpoints {
-		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout})
+		cl, err := client.New(client.Config{
+			Endpoints:      []string{endpoint},
+			Dial:           network.Dial,
+			Token:          c.Token,
+			TLS:            c.TLS,
+			Timeout:        c.OperationTimeout,
+			AttemptTimeout: c.AttemptTimeout,
+		})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}
-		w := &worker{Config: c, number: c.First + i, recorder: r, client: cl, random: rand.New(rand.NewPCG(c.Seed, uint64(i)))}
+		w := &worker{
+			Config:   c,
+			number:   c.First + i,
+			recorder: r,
+			client:   cl,
+			random:   rand.New(rand.NewPCG(c.Seed, uint64(i))),
+		}
 		for _, key := range c.Keys {
-			if err := w.until(ctx, func() *lin.Operation { return &lin.Operation{Key: key, Client: w.number, Kind: lin.Get} }); err != nil {
+			err := w.until(ctx, func() *lin.Operation {
+				return &lin.Operation{Key: key, Client: w.number, Kind: lin.Get}
+			})
+			if err != nil {
 				failures = append(failures, fmt.Errorf("%s: read %q: %w", endpoint, key, err))
 				break // ctx has ended, and each further key could take a whole OperationTimeout
 			}

@@ -50,7 +50,8 @@ func (r *registers) run(p *application) {
 func (p *application) nextTransaction(value string) (request wire.TransactionRequest, t transactions.Transaction) {
 	for _, i := range p.random.Perm(6)[:1+p.random.IntN(3)] {
 		key := registerPrefix + string(rune('a'+i))
-		o, op := transactions.Operation{Kind: transactions.Read, Key: key}, wire.BatchOperation{Op: "get", Key: []byte(key)}
+		o := transactions.Operation{Kind: transactions.Read, Key: key}
+		op := wire.BatchOperation{Op: "get", Key: []byte(key)}
 		if p.random.IntN(2) == 0 {
 			o.Kind, o.Value = transactions.Write, value
 			op.Op, op.Value = "put", []byte(value)
@@ -106,7 +107,8 @@ func (r *registers) check(broken func(error)) (judged int, undecided string) {
 	if err := report.WriteSummary(&text, r.history); err != nil {
 		text.WriteString(err.Error())
 	}
-	broken(StrictSerializability.errorf("%d transactions are not strictly serializable:\n%s", len(r.history.Transactions), &text))
+	broken(StrictSerializability.errorf("%d transactions are not strictly serializable:\n%s",
+		len(r.history.Transactions), &text))
 	return report.Judged, ""
 }
 

@@ -83,7 +83,7 @@ func (s *Set) Write(ctx context.Context) {
 func (s *Set) write(p *application) {
 	var own []string
 	for n := 0; p.next(); n++ {
-		if len(own) == mostElements || len(own) > 0 && p.random.IntN(3) == 0 {
+		if len(own) == mostElements || (len(own) > 0 && p.random.IntN(3) == 0) {
 			i := p.random.IntN(len(own))
 			s.delete(p, own[i])
 			own = slices.Delete(own, i, i+1)

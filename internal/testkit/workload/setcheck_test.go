@@ -48,13 +48,16 @@ func setHistoryOf(steps string) (*setHistory, setState) {
 
 func TestCorrectSetPasses(t *testing.T) {
 	for name, steps := range map[string]string{
-		"all changes":           "add a, watch, put a 1, ready, add b, delete a, deleted a 2, ready, put b 1, final b 1",
-		"unknown and applied":   "watch, ready, add a unknown, put a 7, add b, put b 1, delete b unknown, deleted b 2, final a 7",
-		"unknown, not applied":  "watch, ready, add a unknown, add b, put b 1, delete b unknown, final b 1",
-		"refused":               "watch, ready, add a not-applied, add b, put b 1, delete b not-applied, final b 1",
-		"a gap":                 "watch, ready, add a, put a 1, add b, add c, delete c, watch, put a 1, put b 1, ready, final a 1, final b 1",
-		"a break in the state":  "add a, add b, watch, put a 1, watch, put a 1, put b 1, ready, final a 1, final b 1",
-		"writes during a state": "add a, add b, watch, add c, delete a, delete b, put b 1, ready, put c 1, deleted b 2, final c 1",
+		"all changes": "add a, watch, put a 1, ready, add b, delete a, deleted a 2, ready, put b 1, final b 1",
+		"unknown and applied": "watch, ready, add a unknown, put a 7, add b, put b 1, delete b unknown, " +
+			"deleted b 2, final a 7",
+		"unknown, not applied": "watch, ready, add a unknown, add b, put b 1, delete b unknown, final b 1",
+		"refused":              "watch, ready, add a not-applied, add b, put b 1, delete b not-applied, final b 1",
+		"a gap": "watch, ready, add a, put a 1, add b, add c, delete c, watch, put a 1, put b 1, " +
+			"ready, final a 1, final b 1",
+		"a break in the state": "add a, add b, watch, put a 1, watch, put a 1, put b 1, ready, final a 1, final b 1",
+		"writes during a state": "add a, add b, watch, add c, delete a, delete b, put b 1, ready, put c 1, " +
+			"deleted b 2, final c 1",
 	} {
 		h, final := setHistoryOf(steps)
 		if err := errors.Join(append(h.wrong(final), h.behind(final)...)...); err != nil {

@@ -23,7 +23,12 @@ func (s *Set) StartWatchers() {
 	number := firstSetProgram + setWriters
 	start := func(name string, endpoints []string, moves bool) {
 		number++
-		p := &application{Applications: s.settings, ctx: ctx, random: rand.New(rand.NewPCG(s.settings.Seed, uint64(number))), number: number}
+		p := &application{
+			Applications: s.settings,
+			ctx:          ctx,
+			random:       rand.New(rand.NewPCG(s.settings.Seed, uint64(number))),
+			number:       number,
+		}
 		p.Endpoints = endpoints
 		w := &setWatcher{name: name, moves: moves}
 		s.record(func(h *setHistory) { h.watchers = append(h.watchers, w) })

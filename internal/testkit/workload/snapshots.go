@@ -12,7 +12,10 @@ import (
 func (p *application) auditSnapshots() {
 	for p.next() {
 		for range 3 { // successive listings catch different phases of the transfers that began at the same tick
-			items, err := listItems(p.client, client.ListOptions{Prefix: applicationPrefix + "account-", Snapshot: true})
+			items, err := listItems(p.client, client.ListOptions{
+				Prefix:   applicationPrefix + "account-",
+				Snapshot: true,
+			})
 			if p.check(err); err != nil {
 				break
 			}
@@ -48,7 +51,12 @@ func (s *keySeries) read(p *application) {
 	for p.next() {
 		before := s.acknowledged.Load()
 		next := max(0, before-3)
-		items, err := listItems(p.client, client.ListOptions{Prefix: seriesPrefix, Start: seriesKey(next), KeysOnly: true, Snapshot: true})
+		items, err := listItems(p.client, client.ListOptions{
+			Prefix:   seriesPrefix,
+			Start:    seriesKey(next),
+			KeysOnly: true,
+			Snapshot: true,
+		})
 		if p.check(err); err != nil {
 			continue
 		}
@@ -56,7 +64,9 @@ func (s *keySeries) read(p *application) {
 			items, next = items[1:], next+1
 		}
 		if len(items) > 0 || next < before {
-			p.Broken(ListingSnapshot.errorf("a snapshot lacks %q and has %d later keys; %d keys were acknowledged before it", seriesKey(next), len(items), before))
+			p.Broken(ListingSnapshot.errorf(
+				"a snapshot lacks %q and has %d later keys; %d keys were acknowledged before it",
+				seriesKey(next), len(items), before))
 		}
 		p.succeeded(SeriesListed)
 	}

@@ -102,7 +102,8 @@ func (s *successes) all() map[Success]int {
 func (s *successes) await(needed []Success, limit time.Duration) (missing []Success) {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		counts := s.all()
-		if missing = slices.DeleteFunc(slices.Clone(needed), func(n Success) bool { return counts[n] >= minSuccesses }); len(missing) == 0 {
+		missing = slices.DeleteFunc(slices.Clone(needed), func(n Success) bool { return counts[n] >= minSuccesses })
+		if len(missing) == 0 {
 			break
 		}
 	}

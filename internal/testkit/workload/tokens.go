@@ -58,12 +58,21 @@ func (p *application) useTokens() {
 // create makes a new token, or restores one as from a backup.
 func (u *tokenUser) create() {
 	u.created++
-	t := &token{name: fmt.Sprintf("%c %d/%d", 'a'+u.random.IntN(26), u.number, u.created), Permissions: u.drawPermissions()}
+	t := &token{
+		name:        fmt.Sprintf("%c %d/%d", 'a'+u.random.IntN(26), u.number, u.created),
+		Permissions: u.drawPermissions(),
+	}
 	var err error
 	if u.random.IntN(4) == 0 {
 		var id string
 		id, t.secret = access.NewToken()
-		err = u.client.RestoreToken(context.Background(), wire.Token{Name: t.name, ID: id, Permissions: t.Permissions, Hash: access.HashToken(t.secret), Created: 1})
+		err = u.client.RestoreToken(context.Background(), wire.Token{
+			Name:        t.name,
+			ID:          id,
+			Permissions: t.Permissions,
+			Hash:        access.HashToken(t.secret),
+			Created:     1,
+		})
 	} else {
 		var created wire.CreatedToken
 		created, err = u.client.CreateToken(context.Background(), t.name, t.Permissions)
@@ -74,7 +83,9 @@ func (u *tokenUser) create() {
 	}
 	u.valid = append(u.valid, t)
 	c := u.newClient(u.created, func(c *client.Config) { c.Token, c.AttemptTimeout = t.secret, longWatchTimeout })
-	options := oneOf(u.random, client.WatchOptions{Key: t.Read[0] + "watched"}, client.WatchOptions{Prefix: t.Read[0] + "watched"})
+	options := oneOf(u.random, client.WatchOptions{Key: t.Read[0] + "watched"}, client.WatchOptions{
+		Prefix: t.Read[0] + "watched",
+	})
 	u.watches.Go(func() {
 		defer c.Close()
 		for range c.Watch(u.watching, options) {
@@ -106,7 +117,8 @@ func (u *tokenUser) try(endpoint string) bool {
 	}
 	request, isAllowed := u.drawGuardedCall(permissions)
 	if strings.HasPrefix(request.target, wire.PathWatch) && secret != "" && u.random.IntN(3) == 0 {
-		request.target, secret, isAllowed = request.target+"&access_token="+secret, "", isAllowed && !permissions.Admin && len(permissions.Write) == 0
+		request.target, secret, isAllowed = request.target+"&access_token="+secret, "", isAllowed &&
+			!permissions.Admin && len(permissions.Write) == 0
 	}
 	got := u.requestAt(endpoint, secret, request)
 	if !got.isFinal() {
@@ -114,11 +126,14 @@ func (u *tokenUser) try(endpoint string) bool {
 	}
 	status := statusOfLastOperation(request, got)
 	switch {
-	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests || status > http.StatusInternalServerError:
+	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests ||
+		status > http.StatusInternalServerError:
 	case (status == http.StatusForbidden) == isAllowed:
 		u.Broken(AccessPermissions.errorf("with the permissions %+v, %s got %s", permissions, request, got))
-	case strings.Contains(got.body, forbiddenValue), strings.Contains(got.body, `"hash":`) && request.target != "/v1/backup":
-		u.Broken(AccessPermissions.errorf("%s shows a write that was refused, or the hash of a token: %s", request, got))
+	case strings.Contains(got.body, forbiddenValue),
+		strings.Contains(got.body, `"hash":`) && request.target != "/v1/backup":
+		u.Broken(AccessPermissions.errorf("%s shows a write that was refused, or the hash of a token: %s",
+			request, got))
 	default:
 		u.succeededIf(isAllowed, CallAllowed)
 		u.succeededIf(!isAllowed, CallForbidden)
@@ -145,10 +160,12 @@ func (u *tokenUser) checkBackup() {
 func (u *tokenUser) compareTokens(promise Promise, list []wire.Token) error {
 	for i, t := range slices.Concat(u.valid, u.revoked) {
 		isListed := slices.ContainsFunc(list, func(l wire.Token) bool {
-			return l.Name == t.name && l.Admin == t.Admin && slices.Equal(l.Read, t.Read) && slices.Equal(l.Write, t.Write)
+			return l.Name == t.name && l.Admin == t.Admin && slices.Equal(l.Read, t.Read) &&
+				slices.Equal(l.Write, t.Write)
 		})
 		if isValid := i < len(u.valid); isListed != isValid {
-			return promise.errorf("the token %q with %+v is valid: %t, but the tokens are %+v", t.name, t.Permissions, isValid, list)
+			return promise.errorf("the token %q with %+v is valid: %t, but the tokens are %+v",
+				t.name, t.Permissions, isValid, list)
 		}
 	}
 	return nil
@@ -159,7 +176,8 @@ func (u *tokenUser) compareTokens(promise Promise, list []wire.Token) error {
 // changes.
 func (u *tokenUser) unfinished() error {
 	for i, endpoint := range u.Endpoints {
-		if got := u.requestAt(endpoint, u.Token, httpRequest{method: "GET", target: "/v1/kv?prefix=" + guardedPrefix}); strings.Contains(got.body, `"complete":true`) {
+		got := u.requestAt(endpoint, u.Token, httpRequest{method: "GET", target: "/v1/kv?prefix=" + guardedPrefix})
+		if strings.Contains(got.body, `"complete":true`) {
 			if err := u.unfinishedAt(i); err != nil {
 				return err
 			}
@@ -177,7 +195,8 @@ func (u *tokenUser) unfinishedAt(node int) error {
 	for i, t := range slices.Concat(u.valid, u.revoked) {
 		got := u.requestAt(u.Endpoints[node], t.secret, httpRequest{method: "GET", target: pathOf(t.Read[0] + "x")})
 		if isValid := i < len(u.valid); !got.isFinal() || (got.status == http.StatusUnauthorized) == isValid {
-			return TokenChange.errorf("the token %q is valid: %t, but %s answers %s", t.name, isValid, u.Endpoints[node], got)
+			return TokenChange.errorf("the token %q is valid: %t, but %s answers %s",
+				t.name, isValid, u.Endpoints[node], got)
 		}
 	}
 	c := u.newClient(node, func(c *client.Config) { c.Endpoints = c.Endpoints[:1] })

@@ -37,7 +37,7 @@ func (u *tokenUser) drawPermissions() wire.Permissions {
 // docs/security.md. It does not use the methods of wire.Permissions, because those are under test.
 func allows(r wire.Permissions, key string, writes bool) bool {
 	covers := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
-	return r.Admin || slices.ContainsFunc(r.Write, covers) || !writes && slices.ContainsFunc(r.Read, covers)
+	return r.Admin || slices.ContainsFunc(r.Write, covers) || (!writes && slices.ContainsFunc(r.Read, covers))
 }
 
 // drawGuardedKey returns a key or prefix that is just inside or just outside what the permissions
@@ -60,10 +60,12 @@ func (u *tokenUser) drawGuardedCall(r wire.Permissions) (httpRequest, bool) {
 	}
 	switch draw, path := u.random.IntN(16), pathOf(key); {
 	case draw < 3:
-		return parse("GET "+path, "HEAD "+path, "GET "+path+"?consistency=stale", "GET /v1/kv?prefix="+key, "GET /v1/kv?prefix="+key,
+		return parse("GET "+path, "HEAD "+path, "GET "+path+"?consistency=stale", "GET /v1/kv?prefix="+key,
+			"GET /v1/kv?prefix="+key,
 			"GET /v1/watch?key="+key, "GET /v1/watch?prefix="+key), allows(r, key, false)
 	case draw < 6:
-		return parse("PUT "+path+" "+value, "DELETE "+path, "POST "+path+"/increment", "POST "+path+"/expiry?ttl=1h", "DELETE /v1/kv?prefix="+key), allows(r, key, true)
+		return parse("PUT "+path+" "+value, "DELETE "+path, "POST "+path+"/increment", "POST "+path+"/expiry?ttl=1h",
+			"DELETE /v1/kv?prefix="+key), allows(r, key, true)
 	case draw == 6:
 		return parse("GET /v1/kv?limit=1", "GET /v1/backup", "GET /v1/watch?from=now&prefix="), allows(r, "", false)
 	case draw == 7:
@@ -71,10 +73,14 @@ func (u *tokenUser) drawGuardedCall(r wire.Permissions) (httpRequest, bool) {
 	case draw < 10 && r.Admin:
 		return parse("GET /v1/tokens", "GET /v1/cluster/plan", "GET /v1/cluster"), true
 	case draw < 10:
-		return parse("GET /v1/tokens", "POST /v1/tokens {}", "DELETE /v1/tokens/none", "POST /v1/restore {}", "GET /metrics", "GET /v1/cluster", "GET /v1/cluster/plan",
-			"GET /v1/cluster/findings", "POST /v1/cluster/init", "POST /v1/cluster/shards/99/split", "POST /v1/cluster/shards/99/snapshot",
-			"POST /v1/cluster/shards/99/transfer-leader {}", "POST /v1/cluster/nodes/none/drain {}", "DELETE /v1/cluster/nodes/none",
-			fmt.Sprintf(`POST /v1/batch {"op":"restore","key":%q,"value":"1","revision":1,"base_revision":1}`, key)), false
+		return parse("GET /v1/tokens", "POST /v1/tokens {}", "DELETE /v1/tokens/none", "POST /v1/restore {}",
+			"GET /metrics", "GET /v1/cluster", "GET /v1/cluster/plan",
+			"GET /v1/cluster/findings", "POST /v1/cluster/init", "POST /v1/cluster/shards/99/split",
+			"POST /v1/cluster/shards/99/snapshot",
+			"POST /v1/cluster/shards/99/transfer-leader {}", "POST /v1/cluster/nodes/none/drain {}",
+			"DELETE /v1/cluster/nodes/none",
+			fmt.Sprintf(`POST /v1/batch {"op":"restore","key":%q,"value":"1","revision":1,"base_revision":1}`,
+				key)), false
 	}
 	return u.drawGuardedOperations(r, key, value)
 }
@@ -99,7 +105,8 @@ func (u *tokenUser) drawGuardedOperations(r wire.Permissions, key, value string)
 		}
 		return u.guardedOperation(key, value, writes)
 	}
-	other := cmp.Or(oneOf(u.random, slices.Concat(r.Read, r.Write, []string{""})...), cmp.Or(r.Read...), guardedPrefix) + "other" + key[len(key)-1:]
+	other := cmp.Or(oneOf(u.random, slices.Concat(r.Read, r.Write, []string{""})...), cmp.Or(r.Read...),
+		guardedPrefix) + "other" + key[len(key)-1:]
 	tested := oneOf(u.random, compare, then, then, otherwise, otherwise)
 	writes := tested != compare && u.random.IntN(4) > 0
 	isAllowed := allows(r, key, writes)
@@ -115,12 +122,16 @@ func (u *tokenUser) drawGuardedOperations(r wire.Permissions, key, value string)
 	var lists []any
 	for list := range otherwise + 1 {
 		parts := []string{part(list, other, allows(r, other, true) && u.random.IntN(2) == 0)}
-		if list == tested || allows(r, key, false) && u.random.IntN(3) > 0 {
+		if list == tested || (allows(r, key, false) && u.random.IntN(3) > 0) {
 			parts = slices.Insert(parts, u.random.IntN(2), part(list, key, writes && list == tested))
 		}
 		lists = append(lists, strings.Join(parts, ","))
 	}
-	return httpRequest{method: "POST", target: "/v1/txn", body: fmt.Sprintf(`{"compare":[%s],"then":[%s],"else":[%s]}`, lists...)}, isAllowed
+	return httpRequest{
+		method: "POST",
+		target: "/v1/txn",
+		body:   fmt.Sprintf(`{"compare":[%s],"then":[%s],"else":[%s]}`, lists...),
+	}, isAllowed
 }
 
 // statusOfLastOperation returns the HTTP status of the reply. For a batch that was accepted, it

@@ -12,7 +12,10 @@ import (
 // accounts returns the keys of the accounts, which are in different slots. Transfers move money
 // between them, so the total never changes.
 func accounts() []string {
-	return []string{applicationPrefix + "account-a", applicationPrefix + "account-b", applicationPrefix + "account-c", applicationPrefix + "account-d"}
+	return []string{
+		applicationPrefix + "account-a", applicationPrefix + "account-b", applicationPrefix + "account-c",
+		applicationPrefix + "account-d",
+	}
 }
 
 // lowestBalance is the overdraft limit. It is close to the initial balance of 0, so that transfers
@@ -74,12 +77,14 @@ func (p *application) audit() {
 		for _, o := range reply.Results {
 			n, _ := strconv.Atoi(string(o.Value)) // an absent account counts as 0
 			if int64(n) < lowestBalance {
-				p.Broken(TransactionIsolation.errorf("an account has %d, but no transfer may leave less than %d", n, lowestBalance))
+				p.Broken(TransactionIsolation.errorf("an account has %d, but no transfer may leave less than %d",
+					n, lowestBalance))
 			}
 			sum += n
 		}
 		if sum != 0 {
-			p.Broken(TransactionAtomicity.errorf("the accounts have %d together after transfers among them, want 0: %v", sum, reply.Results))
+			p.Broken(TransactionAtomicity.errorf("the accounts have %d together after transfers among them, want 0: %v",
+				sum, reply.Results))
 		}
 	}
 }

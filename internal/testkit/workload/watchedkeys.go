@@ -133,7 +133,8 @@ func (w *watchedKeys) behind(goal map[string]uint64) error {
 	for _, v := range w.watchers {
 		for _, key := range slices.Sorted(maps.Keys(goal)) {
 			if v.newest[key] < goal[key] {
-				return fmt.Errorf("a watcher is silent: it has seen revision %d of %s, and %d was acknowledged", v.newest[key], key, goal[key])
+				return fmt.Errorf("a watcher is silent: it has seen revision %d of %s, and %d was acknowledged",
+					v.newest[key], key, goal[key])
 			}
 		}
 	}
@@ -172,7 +173,8 @@ func (w *watchedKeys) watch(p *application) {
 				p.succeeded(Watched)
 			}
 			if err := w.see(v, event); err != nil {
-				p.Broken(WatchOrder.errorf("a watcher of %s got %q with revision %d: %v", event.Item.Key, event.Kind, event.Item.Revision, err))
+				p.Broken(WatchOrder.errorf("a watcher of %s got %q with revision %d: %v",
+					event.Item.Key, event.Kind, event.Item.Revision, err))
 			}
 			return true
 		})
@@ -217,7 +219,8 @@ func (v *watchedView) follows(e client.Event) error {
 	case e.Item.Revision <= v.newest[key]:
 		return fmt.Errorf("it has seen revision %d before", v.newest[key])
 	case before != v.present[key]:
-		return fmt.Errorf("a change is missing: the key had revision %d, the watcher knows %d (0: absent)", before, v.present[key])
+		return fmt.Errorf("a change is missing: the key had revision %d, the watcher knows %d (0: absent)",
+			before, v.present[key])
 	case e.Kind == wire.EventDeleted && key != deletedKey, e.Kind == wire.EventExpired && key != expiringKey:
 		return errors.New("the key cannot disappear in this way")
 	}
@@ -233,8 +236,9 @@ func (w *watchedKeys) agrees(v *watchedView, e client.Event) error {
 			return nil
 		case c.revision < e.Item.Revision:
 			return fmt.Errorf("revision %d (%s) was acknowledged, and is missing", c.revision, c.kind)
-		case c.kind != e.Kind || c.kind == wire.EventPut && string(e.Item.Value) != strconv.Itoa(c.number):
-			return fmt.Errorf("it has the value %q, and this revision was write %d (%s)", e.Item.Value, c.number, c.kind)
+		case c.kind != e.Kind || (c.kind == wire.EventPut && string(e.Item.Value) != strconv.Itoa(c.number)):
+			return fmt.Errorf("it has the value %q, and this revision was write %d (%s)",
+				e.Item.Value, c.number, c.kind)
 		}
 	}
 	return nil

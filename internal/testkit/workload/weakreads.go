@@ -63,7 +63,12 @@ func canCheck(o *lin.Operation) bool {
 
 // newKeyLog returns the log of a key that was never written.
 func newKeyLog() *keyLog {
-	return &keyLog{states: []string{absentState}, at: []position{{}}, place: map[string][]int{absentState: {0}}, writes: map[string]int{}}
+	return &keyLog{
+		states: []string{absentState},
+		at:     []position{{}},
+		place:  map[string][]int{absentState: {0}},
+		writes: map[string]int{},
+	}
 }
 
 func keyLogs(all []lin.Commit) map[string]*keyLog {
@@ -120,18 +125,33 @@ func (l *keyLog) check(ops []*lin.Operation) (failures []Violation) {
 		}
 		places := l.place[state]
 		if len(places) == 0 {
-			failures = append(failures, Violation{"stale reads", fmt.Sprintf("%s: it never was so, or not with revision %d", o, o.Output.Revision), o.Return})
+			failures = append(failures, Violation{
+				"stale reads",
+				fmt.Sprintf("%s: it never was so, or not with revision %d", o, o.Output.Revision),
+				o.Return,
+			})
 			continue
 		}
-		if r := o.Receipt; r != nil && r.Index > 0 && !slices.Contains(places, l.stateAt(position{wire.Shard(r.Shard), r.Index})) {
-			failures = append(failures, Violation{"stale reads", fmt.Sprintf("%s: it was so at another time, not at index %d, at which %s says it was", o, r.Index, o.Node), o.Return})
+		r := o.Receipt
+		if r != nil && r.Index > 0 && !slices.Contains(places, l.stateAt(position{wire.Shard(r.Shard), r.Index})) {
+			failures = append(failures, Violation{
+				"stale reads",
+				fmt.Sprintf("%s: it was so at another time, not at index %d, at which %s says it was",
+					o, r.Index, o.Node),
+				o.Return,
+			})
 			continue
 		}
 		newest := places[len(places)-1]
 		// A bounded read must show at least the writes that were acknowledged more than
 		// MaxStale+Slack before its call.
-		if wire.Consistency(o.Input.Consistency) == wire.Bounded && newest < l.acknowledgedBefore(ops, o.Call-int64(MaxStale+Slack)) {
-			failures = append(failures, Violation{"bounded reads", fmt.Sprintf("%s: overwritten more than %s before the call", o, time.Duration(MaxStale)), o.Return})
+		if wire.Consistency(o.Input.Consistency) == wire.Bounded &&
+			newest < l.acknowledgedBefore(ops, o.Call-int64(MaxStale+Slack)) {
+			failures = append(failures, Violation{
+				"bounded reads",
+				fmt.Sprintf("%s: overwritten more than %s before the call", o, time.Duration(MaxStale)),
+				o.Return,
+			})
 		}
 	}
 	return failures

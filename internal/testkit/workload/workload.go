@@ -209,13 +209,27 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		c.Zone = ""
 	}
 	cl, err := client.New(client.Config{
-		Endpoints: turned, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone,
-		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
+		Endpoints:      turned,
+		Dial:           network.Dial,
+		Token:          c.Token,
+		TLS:            c.TLS,
+		Timeout:        c.OperationTimeout,
+		AttemptTimeout: c.AttemptTimeout,
+		DirectRouting:  isDirect,
+		Zone:           c.Zone,
+		Retry:          client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)
 	}
-	w := &worker{Config: c, number: number, isBound: bound, recorder: r, client: cl, random: rand.New(rand.NewPCG(c.Seed, uint64(number)))}
+	w := &worker{
+		Config:   c,
+		number:   number,
+		isBound:  bound,
+		recorder: r,
+		client:   cl,
+		random:   rand.New(rand.NewPCG(c.Seed, uint64(number))),
+	}
 	if !c.FullTimeout {
 		w.optionsRandom = rand.New(rand.NewPCG(c.Seed, uint64(number)|1<<32))
 	}
@@ -386,7 +400,7 @@ type seen struct {
 // remember stores the state of the key that the reply shows, for use in the conditions of later
 // operations.
 func (w *worker) remember(o *lin.Operation) {
-	if o.Output.Result == "" || o.Kind == lin.List || o.Kind == lin.Delete && o.Output.Result == lin.OK {
+	if o.Output.Result == "" || o.Kind == lin.List || (o.Kind == lin.Delete && o.Output.Result == lin.OK) {
 		return
 	}
 	if w.seen == nil {

@@ -46,7 +46,9 @@ func alarmsIn(name, logFile string) (alarms []string, err error) {
 		return nil, nil
 	}
 	checked := append([]byte("\n"), text...)
-	for _, bad := range []string{"\npanic:", "fatal error:", "WARNING: DATA RACE", "the handler of a request panicked"} {
+	for _, bad := range []string{
+		"\npanic:", "fatal error:", "WARNING: DATA RACE", "the handler of a request panicked",
+	} {
 		if bytes.Contains(checked, []byte(bad)) {
 			alarms = append(alarms, fmt.Sprintf("the log of %s holds %q", name, strings.TrimSpace(bad)))
 		}

@@ -56,10 +56,17 @@ func NewCompose(ctx context.Context, directory, project string, nodes int) (*Com
 		return nil, err
 	}
 	c := &Compose{
-		Project: project, API: process.Loopback(ports[0]), Ops: process.Loopback(ports[1]), Prometheus: process.Loopback(ports[2]),
-		nodes: nodes, directory: directory, command: append(command, "-p", project), ports: block,
+		Project:    project,
+		API:        process.Loopback(ports[0]),
+		Ops:        process.Loopback(ports[1]),
+		Prometheus: process.Loopback(ports[2]),
+		nodes:      nodes,
+		directory:  directory,
+		command:    append(command, "-p", project),
+		ports:      block,
 	}
-	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]), fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]), "KVORUM_IMAGE="+c.Image())
+	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]),
+		fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]), "KVORUM_IMAGE="+c.Image())
 	c.observe = append(slices.Clone(c.env), fmt.Sprintf("KVORUM_PROMETHEUS_PORT=%d", ports[2]))
 	return c, c.startCleaner()
 }
@@ -69,7 +76,8 @@ func NewCompose(ctx context.Context, directory, project string, nodes int) (*Com
 func withoutSettings(env []string) []string {
 	return slices.DeleteFunc(slices.Clone(env), func(setting string) bool {
 		name, _, _ := strings.Cut(setting, "=")
-		return strings.HasPrefix(name, "KVORUM_") || strings.HasPrefix(name, "COMPOSE_") || strings.HasSuffix(name, "_IMAGE")
+		return strings.HasPrefix(name, "KVORUM_") || strings.HasPrefix(name, "COMPOSE_") ||
+			strings.HasSuffix(name, "_IMAGE")
 	})
 }
 
@@ -89,7 +97,8 @@ func (c *Compose) Do(ctx context.Context, arguments ...string) (string, error) {
 
 // Observe runs a compose command with the profile observe.
 func (c *Compose) Observe(ctx context.Context, arguments ...string) (string, error) {
-	return c.run(ctx, c.observe, c.command[0], slices.Concat(c.command[1:], []string{"--profile", "observe"}, arguments)...)
+	return c.run(ctx, c.observe, c.command[0],
+		slices.Concat(c.command[1:], []string{"--profile", "observe"}, arguments)...)
 }
 
 // Grow runs a compose command with the profile grow.
@@ -116,7 +125,8 @@ func (c *Compose) Administer(ctx context.Context) error {
 		return err
 	}
 	return WaitFor(ctx, "the cluster to create a token", func(ctx context.Context) error {
-		name := fmt.Sprintf("test-%d", time.Now().UnixNano()) // always a new name, because an attempt whose reply was lost may have created its token
+		// always a new name, because an attempt whose reply was lost may have created its token
+		name := fmt.Sprintf("test-%d", time.Now().UnixNano())
 		token, err := c.Docker(ctx, "exec", node, "/kvorum", "token", "create", name, "--admin")
 		if err == nil {
 			c.token = strings.TrimSpace(token)
@@ -174,7 +184,8 @@ func (c *Compose) Down(ctx context.Context) error {
 // sometimes counts killed containers as users of a network, and refuses to remove the network until
 // the engine is restarted. This is harmless, because the network can be reused.
 func keepsNetwork(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "error while removing network") && strings.Contains(err.Error(), "has active endpoints")
+	return err != nil && strings.Contains(err.Error(), "error while removing network") &&
+		strings.Contains(err.Error(), "has active endpoints")
 }
 
 func (c *Compose) run(ctx context.Context, env []string, program string, arguments ...string) (string, error) {
@@ -187,7 +198,8 @@ func (c *Compose) feed(ctx context.Context, env []string, input, program string,
 	var out, failed bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &failed
 	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(program), strings.Join(arguments, " "), err, out.Bytes(), failed.Bytes())
+		return out.String(), fmt.Errorf("%s %s: %w\n%s%s",
+			filepath.Base(program), strings.Join(arguments, " "), err, out.Bytes(), failed.Bytes())
 	}
 	return out.String(), nil
 }
@@ -212,7 +224,8 @@ wait
 
 // startCleaner starts the process that removes the deployment, also if this process dies.
 func (c *Compose) startCleaner() (err error) {
-	c.cleaner = exec.Command("sh", "-c", removeScript, "cleaner", "com.docker.compose.project="+c.Project, dockernet.Label+"="+c.Project+"_cluster", c.Image())
+	c.cleaner = exec.Command("sh", "-c", removeScript, "cleaner", "com.docker.compose.project="+c.Project,
+		dockernet.Label+"="+c.Project+"_cluster", c.Image())
 	c.cleaner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not end it
 	c.cleaner.Stderr = new(strings.Builder)
 	if c.cleanerInput, err = c.cleaner.StdinPipe(); err != nil {

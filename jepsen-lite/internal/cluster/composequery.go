@@ -38,7 +38,8 @@ func (c *Compose) Metric(ctx context.Context, service, name string) (float64, er
 func metricIn(text, name string) (float64, error) {
 	var values []string
 	for line := range strings.Lines(text) {
-		if series, value, found := strings.Cut(strings.TrimSpace(line), " "); found && (series == name || strings.HasPrefix(series, name+"{")) {
+		series, value, found := strings.Cut(strings.TrimSpace(line), " ")
+		if found && (series == name || strings.HasPrefix(series, name+"{")) {
 			values = append(values, value)
 		}
 	}
@@ -112,7 +113,8 @@ func (c *Compose) servicesByHost(ctx context.Context) (map[string]string, error)
 	if err != nil {
 		return nil, err
 	}
-	const format = `{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}} {{index .Config.Labels "com.docker.compose.service"}}`
+	const format = `{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}} {{index .Config.Labels ` +
+		`"com.docker.compose.service"}}`
 	all, err := c.Docker(ctx, append([]string{"inspect", "-f", format}, strings.Fields(ids)...)...)
 	if err != nil {
 		return nil, err
@@ -128,7 +130,8 @@ func (c *Compose) servicesByHost(ctx context.Context) (map[string]string, error)
 // States returns the state of each container of the project as "service state", sorted, such as
 // "router running".
 func (c *Compose) States(ctx context.Context) ([]string, error) {
-	out, err := c.Docker(ctx, "ps", "-a", "--filter", "label=com.docker.compose.project="+c.Project, "--format", `{{.Label "com.docker.compose.service"}} {{.State}}`)
+	out, err := c.Docker(ctx, "ps", "-a", "--filter", "label=com.docker.compose.project="+c.Project, "--format",
+		`{{.Label "com.docker.compose.service"}} {{.State}}`)
 	states := strings.Split(strings.TrimSpace(out), "\n")
 	slices.Sort(states)
 	return states, err
@@ -183,7 +186,9 @@ func (c *Compose) CPU(ctx context.Context, services ...string) (map[string]Usage
 		socket = "/var/run/docker.sock"
 	}
 	engine := &http.Client{Transport: &http.Transport{
-		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return network.Dial(ctx, "unix:"+socket) },
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return network.Dial(ctx, "unix:"+socket)
+		},
 		DisableKeepAlives: true,
 	}}
 	usage := map[string]Usage{}
@@ -200,7 +205,8 @@ func (c *Compose) CPU(ctx context.Context, services ...string) (map[string]Usage
 }
 
 func cpuOf(ctx context.Context, engine *http.Client, id string) (Usage, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://engine/containers/"+id+"/stats?stream=false&one-shot=true", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		"http://engine/containers/"+id+"/stats?stream=false&one-shot=true", nil)
 	if err != nil {
 		return Usage{}, err
 	}
@@ -228,5 +234,7 @@ func cpuOf(ctx context.Context, engine *http.Client, id string) (Usage, error) {
 		return Usage{}, fmt.Errorf("the engine answers %s without a figure", response.Status)
 	}
 	throttling := stats.CPU.Throttling
-	return Usage{time.Duration(stats.CPU.Usage.Total), stats.Read, throttling.Periods, time.Duration(throttling.Time)}, nil
+	return Usage{
+		time.Duration(stats.CPU.Usage.Total), stats.Read, throttling.Periods, time.Duration(throttling.Time),
+	}, nil
 }

@@ -25,7 +25,8 @@ type Disk struct {
 }
 
 // cleanerScript mounts $1 at $2, reports that, and cleans up when its input ends.
-const cleanerScript = `mount -o loop "$1" "$2" && echo mounted && { read -r _; fsfreeze -u "$2" 2>/dev/null; umount "$2" || umount -l "$2"; }`
+const cleanerScript = `mount -o loop "$1" "$2" && echo mounted && { read -r _; fsfreeze -u "$2" 2>/dev/null; ` +
+	`umount "$2" || umount -l "$2"; }`
 
 // NewDisk creates and mounts a file system of size bytes below dir. The error is an ErrNoDisk if
 // that is not possible here.
@@ -39,7 +40,8 @@ func NewDisk(dir string, size int64) (*Disk, error) {
 		}
 	}
 	image, mount := filepath.Join(dir, "disk.img"), filepath.Join(dir, "disk")
-	if err := errors.Join(os.MkdirAll(mount, 0o755), os.WriteFile(image, nil, 0o600), os.Truncate(image, size)); err != nil {
+	err := errors.Join(os.MkdirAll(mount, 0o755), os.WriteFile(image, nil, 0o600), os.Truncate(image, size))
+	if err != nil {
 		return nil, err
 	}
 	if out, err := exec.Command("mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", image).CombinedOutput(); err != nil {

@@ -40,7 +40,8 @@ func TestDiskFullAndFrozen(t *testing.T) {
 	if err := errors.Join(d.Thaw(ctx), <-written); err != nil {
 		t.Error(err)
 	}
-	if err := errors.Join(d.Freeze(ctx), d.Close()); err != nil { // Close must work on a frozen disk: the cleaner thaws it
+	// Close must work on a frozen disk: the cleaner thaws it
+	if err := errors.Join(d.Freeze(ctx), d.Close()); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {

@@ -86,7 +86,8 @@ func (c *Compose) BuildImagesFrom(ctx context.Context, program string) error {
 		return err
 	}
 	lastStage := dockerfile[bytes.LastIndex(dockerfile, []byte("\nFROM "))+1:]
-	err = os.WriteFile(filepath.Join(dir, "Dockerfile"), append([]byte("FROM scratch AS build\nCOPY out /out\n"), lastStage...), 0o644)
+	err = os.WriteFile(filepath.Join(dir, "Dockerfile"),
+		append([]byte("FROM scratch AS build\nCOPY out /out\n"), lastStage...), 0o644)
 	for _, name := range []string{"data", "secret", "haproxy"} {
 		err = errors.Join(err, os.MkdirAll(filepath.Join(dir, "out", name), 0o755))
 	}

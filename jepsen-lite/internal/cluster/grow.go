@@ -79,7 +79,8 @@ func (n *Node) Plan(ctx context.Context) (plan wire.PlacementPlan, err error) {
 func Whole(status wire.ClusterStatus, shards, replicas int) error {
 	var missing []error
 	if len(status.Shards) != shards || len(status.Table.Splits) > 0 {
-		missing = append(missing, fmt.Errorf("%d of %d shards, %d splits under way", len(status.Shards), shards, len(status.Table.Splits)))
+		missing = append(missing,
+			fmt.Errorf("%d of %d shards, %d splits under way", len(status.Shards), shards, len(status.Table.Splits)))
 	}
 	for _, s := range status.Shards {
 		missing = append(missing, wholeShard(s, replicas))
@@ -105,7 +106,8 @@ func wholeShard(s wire.ShardStatus, replicas int) error {
 	members := leader.Configuration
 	voting := slices.DeleteFunc(slices.Clone(members.Voters), func(id string) bool { return !ready[id] })
 	if len(voting) != replicas || len(members.Voters) != replicas || len(members.Learners) > 0 {
-		return fmt.Errorf("shard %d has voters %v, of which %v are ready, and learners %v", s.Shard, members.Voters, voting, members.Learners)
+		return fmt.Errorf("shard %d has voters %v, of which %v are ready, and learners %v",
+			s.Shard, members.Voters, voting, members.Learners)
 	}
 	return nil
 }
@@ -117,6 +119,7 @@ func (n *Node) SnapshotsRestored(ctx context.Context, shard wire.Shard) (int, er
 	if err != nil {
 		return 0, err
 	}
-	count, err := metricIn(string(reply.Body), fmt.Sprintf(`kvorum_snapshot_restores_total{node=%q,shard="%d"}`, n.Name, shard))
+	count, err := metricIn(string(reply.Body),
+		fmt.Sprintf(`kvorum_snapshot_restores_total{node=%q,shard="%d"}`, n.Name, shard))
 	return int(count), err
 }

@@ -212,7 +212,9 @@ func (c *Cluster) NewRouter(h *HAProxy) (*Router, error) {
 		return nil, err
 	}
 	r := &Router{Front: c.withAccess(frontNode("router", process.Loopback(ports[0])))}
-	arguments := []string{c.opt.Binary, "router", "--cluster=" + c.opt.Name, "--seeds=" + c.Peers(), "--listen=" + r.Front.API}
+	arguments := []string{
+		c.opt.Binary, "router", "--cluster=" + c.opt.Name, "--seeds=" + c.Peers(), "--listen=" + r.Front.API,
+	}
 	arguments = append(arguments, c.securityFlags(r.Front)...)
 	if h != nil {
 		arguments = append(arguments, "--haproxy-socket="+h.Socket)

@@ -25,7 +25,9 @@ const probeTimeout = time.Second
 func newHTTPClient() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
-			DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
+			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return network.Dial(ctx, address)
+			},
 			DisableCompression:  true,
 			MaxIdleConnsPerHost: 64,
 		},

@@ -71,7 +71,9 @@ func (n *Node) Run(ctx context.Context, flags ...string) (exitCode int, output s
 }
 
 // RunAs is like Run, but as another user (nil: the same). It needs root.
-func (n *Node) RunAs(ctx context.Context, user *syscall.Credential, flags ...string) (exitCode int, output string, err error) {
+func (n *Node) RunAs(
+	ctx context.Context, user *syscall.Credential, flags ...string,
+) (exitCode int, output string, err error) {
 	line := n.commandLine(flags...)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.SysProcAttr = process.KilledWithParent()

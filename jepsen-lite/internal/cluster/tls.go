@@ -44,7 +44,11 @@ func (c *Cluster) makeCertificates() error {
 		return err
 	}
 	// Use the cheapest handshake, because hundreds of clients reconnect after each timeout.
-	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), CurvePreferences: []tls.CurveID{tls.X25519}, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+	c.tls = &tls.Config{
+		RootCAs:            x509.NewCertPool(),
+		CurvePreferences:   []tls.CurveID{tls.X25519},
+		ClientSessionCache: tls.NewLRUClientSessionCache(0),
+	}
 	c.tls.RootCAs.AppendCertsFromPEM(trusted)
 	both := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed.Certificate[0]})
 	both = append(both, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)

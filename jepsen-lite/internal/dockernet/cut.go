@@ -97,11 +97,13 @@ func (f *Fault) rules(member string, addresses map[string]string) string {
 			continue
 		}
 		fmt.Fprintf(&counters, "\tcounter dropped%d {}\n\tcounter passed%d {}\n", i, i)
-		fmt.Fprintf(&drop, "\t\tip saddr %s %scounter name dropped%d drop\n", addresses[l.From], netns.Chance(f.PerMill), i)
+		fmt.Fprintf(&drop, "\t\tip saddr %s %scounter name dropped%d drop\n",
+			addresses[l.From], netns.Chance(f.PerMill), i)
 		fmt.Fprintf(&pass, "\t\tip saddr %s counter name passed%d\n", addresses[l.From], i)
 	}
 	return fmt.Sprintf("table ip %s {\n%s\tchain cut {\n\t\ttype filter hook input priority 0; policy accept;\n%s\t}\n"+
-		"\tchain beyond {\n\t\ttype filter hook input priority 10; policy accept;\n%s\t}\n}\n", f.table, &counters, &drop, &pass)
+		"\tchain beyond {\n\t\ttype filter hook input priority 10; policy accept;\n%s\t}\n}\n",
+		f.table, &counters, &drop, &pass)
 }
 
 // Counts returns the number of packets on each link so far. During a cut, none may have passed. If
@@ -163,7 +165,9 @@ func (f *Fault) Heal(ctx context.Context) error {
 	counts, err := f.count(ctx, remove)
 	if err == nil {
 		f.last = counts
-	} else if err = await.AllJoined(f.at, func(member string) error { return f.network.undo(ctx, member, remove) }); err != nil {
+	} else if err = await.AllJoined(f.at, func(member string) error {
+		return f.network.undo(ctx, member, remove)
+	}); err != nil {
 		return err
 	}
 	f.healed = true

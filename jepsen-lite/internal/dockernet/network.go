@@ -85,7 +85,8 @@ func (n *Network) runIn(ctx context.Context, member, script string) (string, err
 // container may only configure this network, and is removed afterwards.
 func oneShot(network, label string) []string {
 	return []string{"run", "--rm", "-i", "--network", network, "--label", Label + "=" + label,
-		"--cap-drop", "ALL", "--cap-add", "NET_ADMIN", "--security-opt", "no-new-privileges", "--read-only", Image, "sh", "-eu"}
+		"--cap-drop", "ALL", "--cap-add", "NET_ADMIN", "--security-opt", "no-new-privileges", "--read-only",
+		Image, "sh", "-eu"}
 }
 
 // undo runs a script that removes a fault. If the container has ended, its network has ended too,
@@ -113,7 +114,8 @@ func (n *Network) address(ctx context.Context, member string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	out, err := n.Engine.Pipe(ctx, "", "inspect", "-f", fmt.Sprintf("{{with index .NetworkSettings.Networks %q}}{{.IPAddress}}{{end}}", n.Name), id)
+	out, err := n.Engine.Pipe(ctx, "", "inspect", "-f",
+		fmt.Sprintf("{{with index .NetworkSettings.Networks %q}}{{.IPAddress}}{{end}}", n.Name), id)
 	address := strings.TrimSpace(out)
 	if err == nil && address == "" {
 		err = fmt.Errorf("%s has no address in the network %s", member, n.Name)
@@ -156,7 +158,8 @@ func Try(ctx context.Context) error {
 		return err
 	}
 	f := &Fault{Links: []netns.Link{{From: "there", To: "here"}}, PerMill: 500, table: "kvorum_trial"}
-	script := f.write("here", map[string]string{"there": "192.0.2.1"}) + "nft -j list counters table ip " + f.table + "\n" + slowDown("lo", queue)
+	script := f.write("here", map[string]string{"there": "192.0.2.1"}) + "nft -j list counters table ip " + f.table +
+		"\n" + slowDown("lo", queue)
 	cmd := exec.CommandContext(ctx, "docker", oneShot("none", "trial")...)
 	cmd.Stdin = strings.NewReader(script)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -54,7 +54,11 @@ var members = []string{"a", "b", "c"}
 // member that receives the packets, and nowhere else.
 func TestRulesAreWrittenAtTheEndOfALink(t *testing.T) {
 	for name, want := range map[string]string{
-		"one": "a: b / b: a c / c: b", "halves": "a: b c / b: a / c: a", "mute": "a: b / c: b", "deaf": "b: a c", "bridge": "a: c / c: a",
+		"one":    "a: b / b: a c / c: b",
+		"halves": "a: b c / b: a / c: a",
+		"mute":   "a: b / c: b",
+		"deaf":   "b: a c",
+		"bridge": "a: c / c: a",
 	} {
 		for _, p := range netns.Partitions() {
 			if p.Name != name {
@@ -73,8 +77,10 @@ func TestRulesAreWrittenAtTheEndOfALink(t *testing.T) {
 				var from []string
 				for _, other := range members {
 					drops := strings.Contains(e.scripts[m][0], "ip saddr ip-of-"+other+" counter name dropped")
-					if counts := strings.Contains(e.scripts[m][0], "ip saddr ip-of-"+other+" counter name passed"); counts != drops {
-						t.Errorf("%s: at %s what comes from %s is dropped: %v, counted: %v", name, m, other, drops, counts)
+					counts := strings.Contains(e.scripts[m][0], "ip saddr ip-of-"+other+" counter name passed")
+					if counts != drops {
+						t.Errorf("%s: at %s what comes from %s is dropped: %v, counted: %v",
+							name, m, other, drops, counts)
 					}
 					if drops {
 						from = append(from, other)
@@ -134,8 +140,11 @@ func TestFaultIsHealedAlsoInStoppedContainers(t *testing.T) {
 
 // TestCountersOfEachLinkAreRead also checks that a missing counter is an error.
 func TestCountersOfEachLinkAreRead(t *testing.T) {
-	e := &fakeEngine{shows: `{"nftables":[{"metainfo":{}},{"counter":{"name":"dropped0","packets":7}},{"counter":{"name":"passed0","packets":0}},` +
-		`{"counter":{"name":"dropped1","packets":5}},{"counter":{"name":"passed1","packets":2}}]}`}
+	e := &fakeEngine{
+		shows: `{"nftables":[{"metainfo":{}},{"counter":{"name":"dropped0","packets":7}},` +
+			`{"counter":{"name":"passed0","packets":0}},` +
+			`{"counter":{"name":"dropped1","packets":5}},{"counter":{"name":"passed1","packets":2}}]}`,
+	}
 	n := &Network{Name: "net", Engine: e}
 	f, err := n.Cut(t.Context(), netns.Deaf(members, "b")...)
 	if err != nil {
@@ -165,7 +174,8 @@ func TestCountersOfEachLinkAreRead(t *testing.T) {
 func TestSlowLinkCountsHeldPackets(t *testing.T) {
 	e := &fakeEngine{shows: `[{"kind":"noqueue","overlimits":9},{"kind":"tbf","overlimits":4}]`}
 	s, err := (&Network{Name: "net", Engine: e}).Slow(t.Context(), "a", 128)
-	if err != nil || !strings.Contains(e.scripts["a"][0], "ip-of-a") || !strings.Contains(e.scripts["a"][0], "rate 128kbit") {
+	if err != nil || !strings.Contains(e.scripts["a"][0], "ip-of-a") ||
+		!strings.Contains(e.scripts["a"][0], "rate 128kbit") {
 		t.Fatalf("%q, %v", e.scripts, err)
 	}
 	if err := s.Heal(t.Context()); err != nil || !strings.Contains(e.scripts["a"][1], "qdisc del") {

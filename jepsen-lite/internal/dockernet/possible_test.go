@@ -11,15 +11,21 @@ import (
 // TestPossibleSaysWhatIsMissing checks that an existing image is tested with all kinds of rules,
 // and that without an image it is enough if one can be built.
 func TestPossibleSaysWhatIsMissing(t *testing.T) {
-	const has, none, knows, knowsNot = "echo id;;", "true;;", "while read -r line; do echo \"$line\" >>tried; done;;", "echo no such thing; exit 1;;"
+	const has, none, knows, knowsNot = "echo id;;", "true;;", "while read -r line; do echo \"$line\" >>tried; done;;",
+		"echo no such thing; exit 1;;"
 	for _, c := range []struct{ image, run, aptGet, want string }{
-		{has, knows, "", ""}, {has, knowsNot, "", "no such thing"}, {none, knows, "", "no image"}, {none, knowsNot, "apt-get", ""},
+		{has, knows, "", ""},
+		{has, knowsNot, "", "no such thing"},
+		{none, knows, "", "no image"},
+		{none, knowsNot, "apt-get", ""},
 		{"echo no engine; exit 1;;", knows, "apt-get", "no engine"},
 	} {
 		bin := t.TempDir()
 		t.Chdir(bin)
 		t.Setenv("PATH", bin)
-		programs := map[string]string{"docker": "#!/bin/sh\ncase $1 in image) " + c.image + " run) " + c.run + " esac\n"}
+		programs := map[string]string{
+			"docker": "#!/bin/sh\ncase $1 in image) " + c.image + " run) " + c.run + " esac\n",
+		}
 		if c.aptGet != "" {
 			programs[c.aptGet] = "#!/bin/sh\n"
 		}
@@ -29,7 +35,8 @@ func TestPossibleSaysWhatIsMissing(t *testing.T) {
 			}
 		}
 		err := Possible()
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, ErrNoTools) != (c.want == "no image") {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) ||
+			errors.Is(err, ErrNoTools) != (c.want == "no image") {
 			t.Errorf("%+v: %v", c, err)
 		}
 		tried, _ := os.ReadFile("tried") // no file if it was not called

@@ -40,7 +40,8 @@ func (n *Network) Slow(ctx context.Context, member string, kilobits int) (*Slow,
 		return nil, err
 	}
 	s := &Slow{Member: member, network: n}
-	s.device = fmt.Sprintf("device=$(ip -o -4 addr | awk -v address=%s/ 'index($4, address) == 1 {print $2}')\n", address)
+	s.device = fmt.Sprintf("device=$(ip -o -4 addr | awk -v address=%s/ 'index($4, address) == 1 {print $2}')\n",
+		address)
 	n.add(s)
 	if _, err := n.runIn(ctx, member, s.device+slowDown("$device", queue)); err != nil {
 		return nil, errors.Join(err, s.Heal(ctx))
@@ -75,7 +76,8 @@ func (s *Slow) held(ctx context.Context, then string) (packets int64, err error)
 // remove returns a script that fails only if the queue still exists afterwards. It writes nothing
 // to standard output.
 func (s *Slow) remove() string {
-	return fmt.Sprintf("%s qdisc del dev $device root 2>/dev/null || true\n! %s qdisc show dev $device | grep tbf >&2\n", tc, tc)
+	return fmt.Sprintf(
+		"%s qdisc del dev $device root 2>/dev/null || true\n! %s qdisc show dev $device | grep tbf >&2\n", tc, tc)
 }
 
 // Heal removes the limit. It does nothing if there is none.

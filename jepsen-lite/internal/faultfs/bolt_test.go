@@ -35,7 +35,11 @@ func TestMain(m *testing.M) {
 
 func openBolt(path string, noSync bool) (*bbolt.DB, error) {
 	// The same options as for the log of raft-boltdb.
-	return bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, NoSync: noSync})
+	return bbolt.Open(path, 0o600, &bbolt.Options{
+		NoFreelistSync: true,
+		FreelistType:   bbolt.FreelistMapType,
+		NoSync:         noSync,
+	})
 }
 
 // commitForEver commits increasing numbers, and prints each one after its commit.
@@ -65,7 +69,9 @@ func commitForEver(path string, noSync bool) error {
 
 // commitAndCut lets a process commit at least the given number of further numbers, cuts the power,
 // and returns the last number that it printed.
-func commitAndCut(t *testing.T, m *Mount, path string, more int, noSync bool, p Plan, seed uint64) (acknowledged uint64) {
+func commitAndCut(
+	t *testing.T, m *Mount, path string, more int, noSync bool, p Plan, seed uint64,
+) (acknowledged uint64) {
 	t.Helper()
 	program, err := os.Executable()
 	check(t, err)

@@ -49,7 +49,8 @@ func (v *volume) openBacking(n *inode) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Chmod(os.FileMode(n.perm)), f.Chown(int(n.uid), int(n.gid))); err != nil && os.Geteuid() == 0 {
+	if err := errors.Join(f.Chmod(os.FileMode(n.perm)),
+		f.Chown(int(n.uid), int(n.gid))); err != nil && os.Geteuid() == 0 {
 		return errors.Join(err, f.Close())
 	}
 	n.file.backing = f

@@ -130,7 +130,8 @@ func TestFsyncCoversOnlyEarlierWrites(t *testing.T) {
 func TestStalledProcessCanBeKilled(t *testing.T) {
 	m := mounted(t)
 	check(t, m.Set(Faults{StallFsync: true}))
-	dd := exec.Command("dd", "if=/dev/zero", "of="+filepath.Join(m.Directory, "file"), "bs=4096", "count=2", "conv=fsync")
+	dd := exec.Command("dd", "if=/dev/zero", "of="+filepath.Join(m.Directory, "file"), "bs=4096",
+		"count=2", "conv=fsync")
 	check(t, dd.Start())
 	stalledAt(t, m, 1)
 	check(t, dd.Process.Signal(syscall.SIGURG)) // as Go's scheduler sends them: ignored by dd
@@ -150,7 +151,9 @@ func TestStalledProcessCanBeKilled(t *testing.T) {
 // synced data is kept.
 func TestPowerCutUnderAWriter(t *testing.T) {
 	m := mounted(t)
-	writer := exec.Command("sh", "-c", `i=0; while :; do i=$((i+1)); echo $i > "$1/file"; sync "$1/file" "$1" || exit 7; echo $i; done`, "sh", m.Directory)
+	writer := exec.Command("sh", "-c",
+		`i=0; while :; do i=$((i+1)); echo $i > "$1/file"; sync "$1/file" "$1" || exit 7; echo $i; done`,
+		"sh", m.Directory)
 	out, err := writer.StdoutPipe()
 	check(t, err)
 	check(t, writer.Start())

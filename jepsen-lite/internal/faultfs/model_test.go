@@ -112,7 +112,8 @@ func fakeCalls(t *rapid.T, v *volume, places []both, root *simple) {
 			b := at()
 			name := b.any(t, b.simple.names, false)
 			s, offset := b.simple.names[name], rapid.IntRange(0, 9000).Draw(t, "offset")
-			bytes := []byte(strings.Repeat(rapid.StringN(1, 1, 1).Draw(t, "byte"), rapid.IntRange(1, 5000).Draw(t, "length")))
+			bytes := []byte(strings.Repeat(rapid.StringN(1, 1, 1).Draw(t, "byte"),
+				rapid.IntRange(1, 5000).Draw(t, "length")))
 			must(t, v.write(b.directory.names[name], bytes, int64(offset)))
 			s.now = append(s.now, make([]byte, max(0, offset+len(bytes)-len(s.now)))...)
 			copy(s.now[offset:], bytes)
@@ -212,7 +213,8 @@ func TestSurvivingWritesFollowThePlan(t *testing.T) {
 	for seed := range uint64(300) {
 		var loss, again Loss
 		got := Mixed().survivors(pending, rand.New(rand.NewPCG(seed, 0)), &loss)
-		if twice := Mixed().survivors(pending, rand.New(rand.NewPCG(seed, 0)), &again); len(twice) != len(got) || again != loss {
+		twice := Mixed().survivors(pending, rand.New(rand.NewPCG(seed, 0)), &again)
+		if len(twice) != len(got) || again != loss {
 			t.Fatalf("seed %d draws %v and %v", seed, loss, again)
 		}
 		var arrived int64

@@ -168,7 +168,8 @@ func (v *volume) apply(c nameChange) error {
 	c.node.durableDirectory, c.node.durableName = c.newDir, c.newName
 	if c.replaced != nil {
 		c.replaced.forget()
-		if err := os.RemoveAll(v.place(c.node)); err != nil { // a replaced directory may still have entries whose removal is not durable yet
+		// a replaced directory may still have entries whose removal is not durable yet
+		if err := os.RemoveAll(v.place(c.node)); err != nil {
 			return err
 		}
 	}
@@ -180,5 +181,5 @@ func (n *inode) forget() { n.durableDirectory, n.durableName, n.forgotten = nil,
 
 // isForgotten reports whether n, or a directory above it, was forgotten.
 func (n *inode) isForgotten() bool {
-	return n.forgotten || n.durableDirectory != nil && n.durableDirectory.isForgotten()
+	return n.forgotten || (n.durableDirectory != nil && n.durableDirectory.isForgotten())
 }

@@ -96,7 +96,8 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 		number, err = l.putAcknowledged(ctx)
 		check(t, err)
 		acked = append(acked, number)
-		t.Logf("%s: outcomes %v, %d calls hit; a write acknowledged %s after its end", c.name, outcomes, effect, time.Since(start).Round(time.Millisecond))
+		t.Logf("%s: outcomes %v, %d calls hit; a write acknowledged %s after its end",
+			c.name, outcomes, effect, time.Since(start).Round(time.Millisecond))
 	}
 	_, err := l.disk.PowerCut(Mixed(), 1, l.n.Kill)
 	check(t, err)

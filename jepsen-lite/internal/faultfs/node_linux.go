@@ -122,7 +122,9 @@ func (v *volume) describe(n *inode, in *fuse.SetAttrIn) error {
 	return errors.Join(syscall.Chown(place, int(n.uid), int(n.gid)), syscall.Chmod(place, n.perm))
 }
 
-func (f *node) make(ctx context.Context, name string, directory bool, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
+func (f *node) make(
+	ctx context.Context, name string, directory bool, mode uint32, out *fuse.EntryOut,
+) (child *fs.Inode, errno syscall.Errno) {
 	errno = f.do(ctx, func() error {
 		var owner fuse.Owner
 		if caller, ok := fuse.FromContext(ctx); ok {
@@ -141,7 +143,9 @@ func (f *node) make(ctx context.Context, name string, directory bool, mode uint3
 	return child, errno
 }
 
-func (f *node) Create(ctx context.Context, name string, _, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
+func (f *node) Create(
+	ctx context.Context, name string, _, mode uint32, out *fuse.EntryOut,
+) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	child, errno := f.make(ctx, name, false, mode, out)
 	return child, nil, fuse.FOPEN_KEEP_CACHE, errno
 }
@@ -158,7 +162,9 @@ func (f *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 	return f.do(ctx, func() error { return f.v.remove(f.n, name, true) })
 }
 
-func (f *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
+func (f *node) Rename(
+	ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32,
+) syscall.Errno {
 	const noReplace = 1
 	return f.do(ctx, func() error {
 		target, ok := to.(*node)

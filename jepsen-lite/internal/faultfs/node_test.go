@@ -50,7 +50,14 @@ func startSingleNode(ctx context.Context, t *testing.T) *singleNode {
 	binary, err := theNode.program(ctx)
 	check(t, err)
 	// With a small journal, the faults also hit checkpoints.
-	c, err := cluster.New(cluster.Options{Binary: binary, Dir: dir, Shards: 1, Nodes: 1, Flags: append(cluster.FastRaft(), "--snapshot-interval=300ms", "--snapshot-threshold=50", "--trailing-logs=50", "--journal-bytes=65536")})
+	c, err := cluster.New(cluster.Options{
+		Binary: binary,
+		Dir:    dir,
+		Shards: 1,
+		Nodes:  1,
+		Flags: append(cluster.FastRaft(), "--snapshot-interval=300ms", "--snapshot-threshold=50", "--trailing-logs=50",
+			"--journal-bytes=65536"),
+	})
 	check(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -67,7 +74,9 @@ func startSingleNode(ctx context.Context, t *testing.T) *singleNode {
 
 // writeAndCut writes numbered keys from several clients at once, cuts the power meanwhile, and
 // returns the acknowledged keys.
-func (l *singleNode) writeAndCut(ctx context.Context, t *testing.T, acknowledgements int, p Plan, seed uint64) (acked []int, loss Loss) {
+func (l *singleNode) writeAndCut(
+	ctx context.Context, t *testing.T, acknowledgements int, p Plan, seed uint64,
+) (acked []int, loss Loss) {
 	t.Helper()
 	var mu sync.Mutex
 	enough := make(chan struct{})
@@ -134,7 +143,8 @@ func TestNodeSurvivesPowerCuts(t *testing.T) {
 		all = append(all, acked...)
 		lost, err := l.lost(ctx, all)
 		check(t, err)
-		t.Logf("seed %d: %d writes acknowledged so far, the cut took %+v, %d acknowledged are lost; %s", seed, len(all), loss, lost, time.Since(start).Round(time.Millisecond))
+		t.Logf("seed %d: %d writes acknowledged so far, the cut took %+v, %d acknowledged are lost; %s",
+			seed, len(all), loss, lost, time.Since(start).Round(time.Millisecond))
 		if lost > 0 {
 			t.Fatalf("%d of %d acknowledged writes are lost", lost, len(all))
 		}

@@ -61,7 +61,7 @@ func (v *volume) fsyncOutcome(n *inode, changes int64) (bytes int64, err error) 
 		}
 		return 0, syscall.EIO
 	case v.faults.LyingFsync:
-		if due > 0 || n.directory && v.hasPendingNames(n) {
+		if due > 0 || (n.directory && v.hasPendingNames(n)) {
 			v.counters.Lied++
 		}
 		return -1, nil

@@ -69,7 +69,13 @@ type nameChange struct {
 // openVolume reads the names in dir, which it creates if necessary. Files without a durable name
 // are removed.
 func openVolume(dir string) (*volume, error) {
-	v := &volume{durable: filepath.Join(dir, "durable"), scratch: filepath.Join(dir, "scratch"), off: make(chan struct{}), released: make(chan struct{}), all: map[uint64]*inode{}}
+	v := &volume{
+		durable:  filepath.Join(dir, "durable"),
+		scratch:  filepath.Join(dir, "scratch"),
+		off:      make(chan struct{}),
+		released: make(chan struct{}),
+		all:      map[uint64]*inode{},
+	}
 	err := errors.Join(os.RemoveAll(v.scratch), os.MkdirAll(v.durable, 0o755), os.MkdirAll(v.scratch, 0o755))
 	if err != nil {
 		return nil, err

@@ -122,7 +122,13 @@ func (r *run) start(ctx context.Context, directory string, shards, nodes int) (*
 	if r.upgrades {
 		program = r.Previous
 	}
-	c, err := cluster.New(cluster.Options{Binary: program, Dir: filepath.Join(r.directory, directory), Name: "growth", Shards: shards, Nodes: nodes})
+	c, err := cluster.New(cluster.Options{
+		Binary: program,
+		Dir:    filepath.Join(r.directory, directory),
+		Name:   "growth",
+		Shards: shards,
+		Nodes:  nodes,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -93,7 +93,7 @@ func slowest(operations []lin.Operation, in span) (longest time.Duration, which 
 // outcome.
 func failed(operations []lin.Operation) (all []*lin.Operation) {
 	for i := range operations {
-		if o := &operations[i]; o.Outcome == lin.Unknown || o.Outcome == lin.NotApplied && o.Output.Result == "" {
+		if o := &operations[i]; o.Outcome == lin.Unknown || (o.Outcome == lin.NotApplied && o.Output.Result == "") {
 			all = append(all, o)
 		}
 	}
@@ -109,7 +109,9 @@ type changeUnderLoad struct {
 // underLoad starts a cluster of three nodes, and calls change while clients work. It adds a figure
 // with the number of keys that have wrong operations. If probes is set, additional clients write at
 // a fixed interval, so that the write pauses of each slot can be measured (see startLoad).
-func (r *run) underLoad(ctx context.Context, shards int, probes bool, change func(*cluster.Cluster) error) (changeUnderLoad, error) {
+func (r *run) underLoad(
+	ctx context.Context, shards int, probes bool, change func(*cluster.Cluster) error,
+) (changeUnderLoad, error) {
 	var u changeUnderLoad
 	c, err := r.start(ctx, "data", shards, 3)
 	if err != nil {
@@ -146,9 +148,16 @@ func (r *run) underLoad(ctx context.Context, shards int, probes bool, change fun
 func (r *run) addWaits(u changeUnderLoad) {
 	before, _ := slowest(u.operations, u.before)
 	during, which := slowest(u.operations, u.during)
-	wait := Figure{Name: "slowest operation", Value: seconds(during), Unit: "s", Bar: 1, Note: fmt.Sprintf("before the change %.3g s", seconds(before))}
+	wait := Figure{
+		Name:  "slowest operation",
+		Value: seconds(during),
+		Unit:  "s",
+		Bar:   1,
+		Note:  fmt.Sprintf("before the change %.3g s", seconds(before)),
+	}
 	if !wait.Reached() {
-		wait.Note = fmt.Sprintf("%s of %q at %.1f s; %s", which.Kind, which.Key, time.Duration(which.Call).Seconds(), wait.Note)
+		wait.Note = fmt.Sprintf("%s of %q at %.1f s; %s",
+			which.Kind, which.Key, time.Duration(which.Call).Seconds(), wait.Note)
 	}
 	r.add(wait)
 	unanswered := Figure{Name: "operations that failed", Correctness: r.restarts}

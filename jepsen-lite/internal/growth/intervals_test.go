@@ -13,7 +13,14 @@ import (
 func at(milliseconds int64) int64 { return milliseconds * int64(time.Millisecond) }
 
 func write(key string, call, back int64) lin.Operation {
-	return lin.Operation{Kind: lin.Put, Key: key, Call: at(call), Return: at(back), Outcome: lin.Applied, Output: lin.Output{Result: lin.OK}}
+	return lin.Operation{
+		Kind:    lin.Put,
+		Key:     key,
+		Call:    at(call),
+		Return:  at(back),
+		Outcome: lin.Applied,
+		Output:  lin.Output{Result: lin.OK},
+	}
 }
 
 func TestLongestPauseIsOfOneSlot(t *testing.T) {
@@ -60,7 +67,9 @@ func TestHandoverEndsWithTheFirstWriteOfANewShard(t *testing.T) {
 func TestSlowestOperationOverlapsTheSpan(t *testing.T) {
 	lost := write("k", 0, 0)
 	lost.Outcome, lost.Return = lin.Unknown, lin.NoReturn
-	history := []lin.Operation{write("early", 0, 90), write("first", 80, 150), write("last", 190, 220), write("late", 210, 900), lost}
+	history := []lin.Operation{
+		write("early", 0, 90), write("first", 80, 150), write("last", 190, 220), write("late", 210, 900), lost,
+	}
 	if took, which := slowest(history, span{at(100), at(200)}); took != 70*time.Millisecond || which.Key != "first" {
 		t.Errorf("%s: %v", took, which)
 	}
@@ -100,7 +109,8 @@ func TestFailedOperationFailsARollingRestart(t *testing.T) {
 			t.Fatal("a cluster has started")
 		}
 		r.addWaits(changeUnderLoad{operations: []lin.Operation{unknown}})
-		if got := slices.ContainsFunc(r.figures, func(f Figure) bool { return f.Correctness && !f.Reached() }); got != want {
+		got := slices.ContainsFunc(r.figures, func(f Figure) bool { return f.Correctness && !f.Reached() })
+		if got != want {
 			t.Errorf("%s: a failed operation is an error: %t", name, got)
 		}
 	}

@@ -71,7 +71,12 @@ func (r *run) startLoad(ctx context.Context, c *cluster.Cluster, probes bool) *l
 
 func (l *load) startProbes(ctx context.Context) {
 	for i, slot := range probedSlots() {
-		probe := workload.AvailabilityProbe{First: l.next, Endpoints: l.endpoints, Every: probeEvery, Limit: operationTimeout}
+		probe := workload.AvailabilityProbe{
+			First:     l.next,
+			Endpoints: l.endpoints,
+			Every:     probeEvery,
+			Limit:     operationTimeout,
+		}
 		for client := range clientsOfProbe {
 			probe.Keys = append(probe.Keys, fmt.Sprintf("s%02d-%d:%c", i, client, slot))
 		}
@@ -87,10 +92,15 @@ func (l *load) startProbes(ctx context.Context) {
 
 // startApplications starts programs that use transactions, watches, locks and expiry.
 func (l *load) startApplications(ctx context.Context) {
-	applications := workload.Applications{Endpoints: l.endpoints, ClockError: 0.05, Pause: 30 * time.Millisecond, Broken: func(err error) {
-		l.broken.Add(1)
-		l.unexpected(err)
-	}}
+	applications := workload.Applications{
+		Endpoints:  l.endpoints,
+		ClockError: 0.05,
+		Pause:      30 * time.Millisecond,
+		Broken: func(err error) {
+			l.broken.Add(1)
+			l.unexpected(err)
+		},
+	}
 	l.working.Go(func() {
 		report, err := applications.Run(ctx)
 		if err != nil {
@@ -109,8 +119,16 @@ func (l *load) episode(ctx context.Context, number int) error {
 	ctx, cancel := context.WithTimeout(ctx, episode)
 	defer cancel()
 	config := workload.Config{
-		Seed: uint64(number), Clients: l.run.Clients, First: l.next, Endpoints: l.endpoints, EndpointsOnly: true, Pause: time.Millisecond,
-		OperationTimeout: operationTimeout, PrefixBytes: prefixBytes, FullTimeout: true, Unexpected: l.unexpected,
+		Seed:             uint64(number),
+		Clients:          l.run.Clients,
+		First:            l.next,
+		Endpoints:        l.endpoints,
+		EndpointsOnly:    true,
+		Pause:            time.Millisecond,
+		OperationTimeout: operationTimeout,
+		PrefixBytes:      prefixBytes,
+		FullTimeout:      true,
+		Unexpected:       l.unexpected,
 	}
 	if l.run.upgrades && number%2 == 1 { // calls that begin together are auto-batched
 		config.Shared, config.Tick = true, 10*time.Millisecond
@@ -141,7 +159,10 @@ const checkTimeout = 5 * time.Minute
 // the stored keys that were lost or changed, and the broken guarantees that the applications found.
 func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Operation, wrong Figure, err error) {
 	l.stop()
-	if err := cluster.Await(ctx, func() error { l.working.Wait(); return nil }); err != nil {
+	if err := cluster.Await(ctx, func() error {
+		l.working.Wait()
+		return nil
+	}); err != nil {
 		return nil, newWrongKeys(), err
 	}
 	during := len(l.History().Operations)
@@ -159,7 +180,9 @@ func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Op
 	history := l.History()
 	operations = history.Operations
 	file := filepath.Join(l.run.directory, "history.jsonl")
-	l.err = errors.Join(l.err, testrun.WriteFile(file, func(w io.Writer) error { return testrun.WriteHistory(w, history) }))
+	l.err = errors.Join(l.err, testrun.WriteFile(file, func(w io.Writer) error {
+		return testrun.WriteHistory(w, history)
+	}))
 	l.run.Say("checking %d operations", len(operations))
 	report := lin.Check(ctx, operations, lin.Options{Timeout: checkTimeout})
 	wrong = newWrongKeys()

@@ -66,8 +66,14 @@ func (r *run) changeNodes(ctx context.Context, c *cluster.Cluster) (copied Figur
 		}
 	}
 	r.Say("3 nodes again after %.1f s", time.Since(start).Seconds())
-	return Figure{Name: "bytes copied, of the least possible", Value: 100 * float64(seen.bytes) / float64(least), Unit: "%", Bar: 110,
-		Note: fmt.Sprintf("%d replicas, %d further snapshots, %.0f MiB", seen.replicas, seen.repeated, float64(seen.bytes)/(1<<20))}, nil
+	return Figure{
+		Name:  "bytes copied, of the least possible",
+		Value: 100 * float64(seen.bytes) / float64(least),
+		Unit:  "%",
+		Bar:   110,
+		Note: fmt.Sprintf("%d replicas, %d further snapshots, %.0f MiB",
+			seen.replicas, seen.repeated, float64(seen.bytes)/(1<<20)),
+	}, nil
 }
 
 // replaceDisk kills a node, deletes its data, and starts it again.
@@ -85,7 +91,13 @@ func replaceDisk(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
-	r.add(Figure{Name: "until each shard has three replicas again", Value: seconds(took), Unit: "s", Bar: 60, Note: fmt.Sprintf("%d keys in a shard", r.Keys)})
+	r.add(Figure{
+		Name:  "until each shard has three replicas again",
+		Value: seconds(took),
+		Unit:  "s",
+		Bar:   60,
+		Note:  fmt.Sprintf("%d keys in a shard", r.Keys),
+	})
 	return nil
 }
 

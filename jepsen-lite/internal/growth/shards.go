@@ -42,8 +42,14 @@ func compareShards(ctx context.Context, r *run) error {
 	}
 	speed := func(side int) float64 { return float64(puts[side]) / (r.Baseline * turns).Seconds() }
 	r.add(wrong)
-	r.add(Figure{Name: fmt.Sprintf("puts per second of %d clients, 12 shards against 1", r.ManyClients), Value: 100 * speed(1) / speed(0), Unit: "%", Bar: 80, AtLeast: true,
-		Note: fmt.Sprintf("%.0f against %.0f", speed(1), speed(0))})
+	r.add(Figure{
+		Name:    fmt.Sprintf("puts per second of %d clients, 12 shards against 1", r.ManyClients),
+		Value:   100 * speed(1) / speed(0),
+		Unit:    "%",
+		Bar:     80,
+		AtLeast: true,
+		Note:    fmt.Sprintf("%.0f against %.0f", speed(1), speed(0)),
+	})
 	return nil
 }
 
@@ -64,8 +70,16 @@ func (r *run) putOnly(ctx context.Context, c *cluster.Cluster, turn int) ([]lin.
 	var working []workload.Config
 	for client := range r.ManyClients {
 		working = append(working, workload.Config{
-			Clients: 1, First: client, Endpoints: c.Endpoints(), EndpointsOnly: true, Keys: []string{fmt.Sprintf("m%d-%05d%c", turn, client, lastBytes[client%len(lastBytes)])},
-			Pause: 1, FullTimeout: true, PutsOnly: true, AttemptTimeout: operationTimeout, OperationTimeout: operationTimeout,
+			Clients:          1,
+			First:            client,
+			Endpoints:        c.Endpoints(),
+			EndpointsOnly:    true,
+			Keys:             []string{fmt.Sprintf("m%d-%05d%c", turn, client, lastBytes[client%len(lastBytes)])},
+			Pause:            1,
+			FullTimeout:      true,
+			PutsOnly:         true,
+			AttemptTimeout:   operationTimeout,
+			OperationTimeout: operationTimeout,
 		})
 	}
 	limited, cancel := context.WithTimeout(ctx, r.Baseline)
@@ -115,10 +129,21 @@ func compareIdle(ctx context.Context, r *run) error {
 		return 100 * (after[side] - before[side]).Seconds() / time.Since(start).Seconds()
 	}
 	const mib = 1 << 20
-	r.add(Figure{Name: "memory of an idle replica", Value: float64(memory[1]-memory[0]) / replicas / mib, Unit: "MiB", Bar: 3,
-		Note: fmt.Sprintf("three nodes with 1 replica each %.0f MiB, with %d each %.0f MiB", float64(memory[0])/mib, manyShards, float64(memory[1])/mib)})
-	r.add(Figure{Name: "CPU time of an idle replica", Value: (cpu(1) - cpu(0)) / replicas, Unit: "% of a core", Bar: 0.1,
-		Note: fmt.Sprintf("three nodes with 1 replica each %.2g %%, with %d each %.2g %%", cpu(0), manyShards, cpu(1))})
+	r.add(Figure{
+		Name:  "memory of an idle replica",
+		Value: float64(memory[1]-memory[0]) / replicas / mib,
+		Unit:  "MiB",
+		Bar:   3,
+		Note: fmt.Sprintf("three nodes with 1 replica each %.0f MiB, with %d each %.0f MiB",
+			float64(memory[0])/mib, manyShards, float64(memory[1])/mib),
+	})
+	r.add(Figure{
+		Name:  "CPU time of an idle replica",
+		Value: (cpu(1) - cpu(0)) / replicas,
+		Unit:  "% of a core",
+		Bar:   0.1,
+		Note:  fmt.Sprintf("three nodes with 1 replica each %.2g %%, with %d each %.2g %%", cpu(0), manyShards, cpu(1)),
+	})
 	return nil
 }
 
@@ -160,8 +185,13 @@ func splitShards(ctx context.Context, r *run) error {
 	if len(pauses) == 0 {
 		return errors.New("no new shard has acknowledged a write")
 	}
-	r.add(Figure{Name: "the same while a new shard took the slot over", Value: seconds(slices.Max(pauses)), Unit: "s", Bar: 0.2,
-		Note: fmt.Sprintf("median of %d: %.3g s", len(pauses), seconds(pauses[len(pauses)/2]))})
+	r.add(Figure{
+		Name:  "the same while a new shard took the slot over",
+		Value: seconds(slices.Max(pauses)),
+		Unit:  "s",
+		Bar:   0.2,
+		Note:  fmt.Sprintf("median of %d: %.3g s", len(pauses), seconds(pauses[len(pauses)/2])),
+	})
 	return nil
 }
 

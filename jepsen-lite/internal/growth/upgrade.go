@@ -97,7 +97,9 @@ func (r *run) leadInTurn(ctx context.Context, c *cluster.Cluster) error {
 	for turn := range c.Nodes {
 		for shard := range firstShards {
 			n := c.Nodes[(turn+shard)%len(c.Nodes)]
-			err := cluster.WaitFor(ctx, "a change of leader", func(ctx context.Context) error { return n.TransferLeader(ctx, wire.Shard(shard)) })
+			err := cluster.WaitFor(ctx, "a change of leader", func(ctx context.Context) error {
+				return n.TransferLeader(ctx, wire.Shard(shard))
+			})
 			if err != nil {
 				return err
 			}

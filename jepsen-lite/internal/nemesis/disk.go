@@ -27,18 +27,39 @@ func disks() []Nemesis {
 	const lasts = 2 * time.Second
 	failing := faultfs.Faults{FailWrites: true, FailFsyncs: true, ForgetOnEIO: true}
 	return []Nemesis{
-		atLeaderAndFollower(disk("disk-power-cut", "a random node loses power: unsynced data is lost or partly written", 4*time.Second, powerCut(oneOrLeader))),
-		disk("disk-power-cut-all", "all nodes with a replica of a shard lose power at once", 6*time.Second, powerCut(allOfShard)),
-		atLeaderAndFollower(disk("disk-slow-fsync", fmt.Sprintf("each fsync of a random node takes %s longer", slowFsync), lasts, diskFault(oneOrLeader, faultfs.Faults{SlowFsync: slowFsync}))),
-		atLeaderAndFollower(disk("disk-stalled-fsync", "fsyncs of a shard's leader do not come back", lasts, diskFault(leaderByDefault, faultfs.Faults{StallFsync: true}))),
-		atLeaderAndFollower(disk("disk-eio", "writes and fsyncs of a random node fail with EIO, and the unsynced data is marked as written", lasts, diskFault(oneOrLeader, failing))),
-		atLeaderAndFollower(disk("disk-eio-read", "reads of a random node fail with EIO during an election: pages of a mapped file end its process", lasts, diskFault(oneOrLeader, faultfs.Faults{FailReads: true}))),
-		atLeaderAndFollower(disk("disk-full", "the disk of a random node is full (with copy-on-write: even existing data can't be overwritten)", lasts, diskFault(oneOrLeader, faultfs.Faults{Full: true, CopyOnWrite: true}))),
+		atLeaderAndFollower(disk("disk-power-cut", "a random node loses power: unsynced data is lost or partly written",
+			4*time.Second, powerCut(oneOrLeader))),
+		disk("disk-power-cut-all", "all nodes with a replica of a shard lose power at once", 6*time.Second,
+			powerCut(allOfShard)),
+		atLeaderAndFollower(disk("disk-slow-fsync",
+			fmt.Sprintf("each fsync of a random node takes %s longer", slowFsync), lasts,
+			diskFault(oneOrLeader, faultfs.Faults{SlowFsync: slowFsync}))),
+		atLeaderAndFollower(disk("disk-stalled-fsync", "fsyncs of a shard's leader do not come back", lasts,
+			diskFault(leaderByDefault, faultfs.Faults{StallFsync: true}))),
+		atLeaderAndFollower(disk("disk-eio",
+			"writes and fsyncs of a random node fail with EIO, and the unsynced data is marked as written", lasts,
+			diskFault(oneOrLeader, failing))),
+		atLeaderAndFollower(disk("disk-eio-read",
+			"reads of a random node fail with EIO during an election: pages of a mapped file end its process", lasts,
+			diskFault(oneOrLeader, faultfs.Faults{FailReads: true}))),
+		atLeaderAndFollower(disk("disk-full",
+			"the disk of a random node is full (with copy-on-write: even existing data can't be overwritten)", lasts,
+			diskFault(oneOrLeader, faultfs.Faults{Full: true, CopyOnWrite: true}))),
 	}
 }
 
-func disk(name, does string, lasts time.Duration, inject func(context.Context, *Target, Injection) (*Fault, error)) Nemesis {
-	return Nemesis{Name: name, Family: "disk", Does: does, Needs: []Requirement{FUSE}, Scope: AtNodes, Lasts: lasts, Inject: inject}
+func disk(
+	name, does string, lasts time.Duration, inject func(context.Context, *Target, Injection) (*Fault, error),
+) Nemesis {
+	return Nemesis{
+		Name:   name,
+		Family: "disk",
+		Does:   does,
+		Needs:  []Requirement{FUSE},
+		Scope:  AtNodes,
+		Lasts:  lasts,
+		Inject: inject,
+	}
 }
 
 // atLeaderAndFollower includes the nemesis in the table of outages, once with a leader and once
@@ -52,8 +73,14 @@ func atLeaderAndFollower(n Nemesis) Nemesis {
 // names them.
 func lyingDisks() []Nemesis {
 	return []Nemesis{{
-		Name: "disk-lying-power-cut", Family: "disk-lying", Does: "fsyncs of all nodes with a replica of a shard report success but do nothing; then the power is cut", Needs: []Requirement{FUSE},
-		Beyond: "fsync lied: acknowledged writes may be lost", Scope: AtNodes, Lasts: 6 * time.Second, Inject: lyingPowerCut,
+		Name:   "disk-lying-power-cut",
+		Family: "disk-lying",
+		Does:   "fsyncs of all nodes with a replica of a shard report success but do nothing; then the power is cut",
+		Needs:  []Requirement{FUSE},
+		Beyond: "fsync lied: acknowledged writes may be lost",
+		Scope:  AtNodes,
+		Lasts:  6 * time.Second,
+		Inject: lyingPowerCut,
 	}}
 }
 
@@ -127,8 +154,13 @@ func countersText(c faultfs.Counters) string {
 		n    int64
 		what string
 	}{
-		{c.Delayed, "fsyncs were late"}, {c.Stalled, "fsyncs stalled"}, {c.Lied, "fsyncs lied"}, {c.ReadErrors, "reads failed"},
-		{c.WriteErrors, "writes failed"}, {c.FsyncErrors, "fsyncs failed"}, {c.NoSpace, "times no space"},
+		{c.Delayed, "fsyncs were late"},
+		{c.Stalled, "fsyncs stalled"},
+		{c.Lied, "fsyncs lied"},
+		{c.ReadErrors, "reads failed"},
+		{c.WriteErrors, "writes failed"},
+		{c.FsyncErrors, "fsyncs failed"},
+		{c.NoSpace, "times no space"},
 	} {
 		if t.n > 0 {
 			all = append(all, fmt.Sprintf("%d %s", t.n, t.what))
@@ -150,12 +182,16 @@ func powerCut(choose victimChooser) func(context.Context, *Target, Injection) (*
 				return nil, err
 			}
 			loss, err := cutPower(ctx, t, b, victims, faultfs.Mixed())
-			s := &Fault{Victims: ids(victims), Heal: func(ctx context.Context) (string, error) { return "", restartAll(ctx, victims) }}
+			s := &Fault{
+				Victims: ids(victims),
+				Heal:    func(ctx context.Context) (string, error) { return "", restartAll(ctx, victims) },
+			}
 			if err != nil {
 				return s, err
 			}
 			if loss.Effect() > 0 {
-				s.Proof = fmt.Sprintf("cut %d took %d writes (%d bytes) and %d names, and tore %d", attempt, loss.Writes, loss.Bytes, loss.Names, loss.Torn)
+				s.Proof = fmt.Sprintf("cut %d took %d writes (%d bytes) and %d names, and tore %d",
+					attempt, loss.Writes, loss.Bytes, loss.Names, loss.Torn)
 				return s, nil
 			}
 			if attempt == cutsAtMost {
@@ -170,12 +206,17 @@ func powerCut(choose victimChooser) func(context.Context, *Target, Injection) (*
 
 // cutPower cuts the power of the first victim when the plan says so, and that of the others at the
 // same moment.
-func cutPower(ctx context.Context, t *Target, b Injection, victims []Node, plan faultfs.Plan) (all faultfs.Loss, err error) {
+func cutPower(
+	ctx context.Context, t *Target, b Injection, victims []Node, plan faultfs.Plan,
+) (all faultfs.Loss, err error) {
 	atOnce := plan
 	atOnce.MidFsync = 0
 	losses := make([]faultfs.Loss, len(victims))
 	killOne := func(i int) func() error {
-		return func() error { _, err := victims[i].Kill(ctx); return err }
+		return func() error {
+			_, err := victims[i].Kill(ctx)
+			return err
+		}
 	}
 	losses[0], err = t.Disks[victims[0].ID()].PowerCut(plan, b.Draw.Uint64(), func() error {
 		seed := b.Draw.Uint64()
@@ -189,7 +230,10 @@ func cutPower(ctx context.Context, t *Target, b Injection, victims []Node, plan 
 		return errors.Join(errs...)
 	})
 	for _, l := range losses {
-		all.Writes, all.Bytes, all.Names, all.Torn = all.Writes+l.Writes, all.Bytes+l.Bytes, all.Names+l.Names, all.Torn+l.Torn
+		all.Writes = all.Writes + l.Writes
+		all.Bytes = all.Bytes + l.Bytes
+		all.Names = all.Names + l.Names
+		all.Torn = all.Torn + l.Torn
 	}
 	return all, err
 }

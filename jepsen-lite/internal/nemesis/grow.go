@@ -13,9 +13,33 @@ import (
 // changes just like faults. Other faults may be active while a shard splits.
 func grows() []Nemesis {
 	return []Nemesis{
-		{Name: "grow-split", Family: "grow", Does: "a shard is split in two, also while other faults last", Scope: Layout, Lasts: 2 * time.Second, Inject: splitShard},
-		{Name: "grow-disk", Family: "grow", Does: "kill -9 of a node, which comes back with an empty disk and gets new replicas", Scope: AtNodes, Lasts: 12 * time.Second, Inject: loseDisk},
-		{Name: "grow-node", Family: "grow", Does: "a node is drained and removed, and is added again with an empty disk; both times a node is killed or paused while replicas move", Needs: []Requirement{Linux}, Nodes: 4, Scope: AtNodes, Lasts: 20 * time.Second, Inject: removeAndAdd},
+		{
+			Name:   "grow-split",
+			Family: "grow",
+			Does:   "a shard is split in two, also while other faults last",
+			Scope:  Layout,
+			Lasts:  2 * time.Second,
+			Inject: splitShard,
+		},
+		{
+			Name:   "grow-disk",
+			Family: "grow",
+			Does:   "kill -9 of a node, which comes back with an empty disk and gets new replicas",
+			Scope:  AtNodes,
+			Lasts:  12 * time.Second,
+			Inject: loseDisk,
+		},
+		{
+			Name:   "grow-node",
+			Family: "grow",
+			Does: "a node is drained and removed, and is added again with an empty disk; " +
+				"both times a node is killed or paused while replicas move",
+			Needs:  []Requirement{Linux},
+			Nodes:  4,
+			Scope:  AtNodes,
+			Lasts:  20 * time.Second,
+			Inject: removeAndAdd,
+		},
 	}
 }
 
@@ -55,7 +79,10 @@ func splitShard(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Fault{Proof: proof, Heal: func(ctx context.Context) (string, error) { return waitSettled(ctx, t.Grower) }}, nil
+	return &Fault{
+		Proof: proof,
+		Heal:  func(ctx context.Context) (string, error) { return waitSettled(ctx, t.Grower) },
+	}, nil
 }
 
 func loseDisk(ctx context.Context, t *Target, b Injection) (*Fault, error) {
@@ -67,11 +94,15 @@ func loseDisk(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		return nil, err
 	}
 	proof, err := victim.Kill(ctx)
-	s := &Fault{Victims: []string{victim.ID()}, Proof: proof + ", and its data deleted", Heal: func(ctx context.Context) (string, error) {
-		restarting := restartAll(ctx, []Node{victim})
-		routed, err := waitSettled(ctx, t.Grower)
-		return routed, errors.Join(restarting, err)
-	}}
+	s := &Fault{
+		Victims: []string{victim.ID()},
+		Proof:   proof + ", and its data deleted",
+		Heal: func(ctx context.Context) (string, error) {
+			restarting := restartAll(ctx, []Node{victim})
+			routed, err := waitSettled(ctx, t.Grower)
+			return routed, errors.Join(restarting, err)
+		},
+	}
 	if err != nil {
 		return s, err
 	}
@@ -103,17 +134,23 @@ func removeAndAdd(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		return nil, err
 	}
 	victims = slices.Compact(slices.Sorted(slices.Values(slices.Concat(victims, fault.Victims, []string{node.ID()}))))
-	return &Fault{Victims: victims, Proof: fmt.Sprintf("%s; %s was removed and added again; %s", removed, node.ID(), fault.Proof), Heal: func(ctx context.Context) (string, error) {
-		proof, err := fault.Heal(ctx)
-		err = errors.Join(err, t.Grower.HasReplicas(ctx, node.ID()))
-		routed, settling := waitSettled(ctx, t.Grower)
-		return strings.Trim(proof+"; "+routed, "; "), errors.Join(err, settling)
-	}}, err
+	return &Fault{
+		Victims: victims,
+		Proof:   fmt.Sprintf("%s; %s was removed and added again; %s", removed, node.ID(), fault.Proof),
+		Heal: func(ctx context.Context) (string, error) {
+			proof, err := fault.Heal(ctx)
+			err = errors.Join(err, t.Grower.HasReplicas(ctx, node.ID()))
+			routed, settling := waitSettled(ctx, t.Grower)
+			return strings.Trim(proof+"; "+routed, "; "), errors.Join(err, settling)
+		},
+	}, err
 }
 
 // removeUnderFault drains and removes a node. While the replicas move, it injects another fault and
 // heals it.
-func removeUnderFault(ctx context.Context, t *Target, b Injection, node Node) (victims []string, proof string, err error) {
+func removeUnderFault(
+	ctx context.Context, t *Target, b Injection, node Node,
+) (victims []string, proof string, err error) {
 	if err := t.Grower.Drain(ctx, node.ID()); err != nil {
 		return nil, "", errors.Join(ErrBroken, err)
 	}

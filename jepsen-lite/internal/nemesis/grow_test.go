@@ -61,7 +61,9 @@ func TestNodeIsWipedOnlyAfterItsRemoval(t *testing.T) {
 	target.Replicas = func(context.Context, int) ([]Node, error) { return target.Nodes[2:], nil }
 	grower := &fakeGrower{}
 	target.Grower = grower
-	want := []string{"whole", "drain n3", "moving", "remove n3", "wipe n3", "moving", "replicas on n3", "whole", "routed"}
+	want := []string{
+		"whole", "drain n3", "moving", "remove n3", "wipe n3", "moving", "replicas on n3", "whole", "routed",
+	}
 	if _, _, err := fault(t, grows()[2], target); err != nil || !slices.Equal(grower.calls, want) {
 		t.Errorf("%v: %q", err, grower.calls)
 	}
@@ -77,7 +79,8 @@ func TestSplitIsProvedAndWaitsForItsEnd(t *testing.T) {
 	grower := &fakeGrower{}
 	target.Grower = grower
 	split := grows()[0]
-	if _, proof, err := fault(t, split, target); err != nil || proof == "" || !slices.Equal(grower.calls, []string{"split", "whole", "routed"}) {
+	_, proof, err := fault(t, split, target)
+	if err != nil || proof == "" || !slices.Equal(grower.calls, []string{"split", "whole", "routed"}) {
 		t.Errorf("%q, %v: %v", proof, err, grower.calls)
 	}
 	grower.broken = errors.New("a replica is missing")

@@ -62,7 +62,11 @@ func (p *fakeNode) Paused() error {
 	}
 	return nil
 }
-func (p *fakeNode) Resume(context.Context) error { p.note("resume"); p.stopped = false; return nil }
+func (p *fakeNode) Resume(context.Context) error {
+	p.note("resume")
+	p.stopped = false
+	return nil
+}
 func (p *fakeNode) Terminate(context.Context) (string, error) {
 	p.note("terminate")
 	p.up = false
@@ -71,13 +75,20 @@ func (p *fakeNode) Terminate(context.Context) (string, error) {
 	}
 	return p.id + " ended", nil
 }
-func (p *fakeNode) EndedByReadError() (bool, error)        { return false, nil }
-func (p *fakeNode) Reload(context.Context) (string, error) { p.note("reload"); return "reloaded", nil }
+func (p *fakeNode) EndedByReadError() (bool, error) { return false, nil }
+func (p *fakeNode) Reload(context.Context) (string, error) {
+	p.note("reload")
+	return "reloaded", nil
+}
 
 // fakeCluster returns a target with 3 nodes. Shard 0 has replicas on n1 and n2, shard 1 on all. The
 // first running node of a shard's list is its leader: n1 and n2.
 func fakeCluster(deaf bool) (*Target, []*fakeNode) {
-	t := &Target{Grower: &fakeGrower{}, Leases: fakeLeases{}, TransferLeader: func(context.Context, int) error { return nil }}
+	t := &Target{
+		Grower:         &fakeGrower{},
+		Leases:         fakeLeases{},
+		TransferLeader: func(context.Context, int) error { return nil },
+	}
 	var all []*fakeNode
 	for i := range 3 {
 		p := &fakeNode{id: fmt.Sprintf("n%d", i+1), up: true, deaf: deaf}
@@ -149,7 +160,10 @@ func (w *fakeNetwork) Reaches(_ context.Context, from, to string) (bool, error) 
 	}
 	return w.leaky || !slices.Contains(w.blocked, netns.Link{From: from, To: to}), nil
 }
-func (w *fakeNetwork) Heal(context.Context) error { w.blocked = nil; return nil }
+func (w *fakeNetwork) Heal(context.Context) error {
+	w.blocked = nil
+	return nil
+}
 func (w *fakeNetwork) Proof(context.Context) (string, error) {
 	if w.silent {
 		return "0 packets", ErrNoProof
@@ -186,7 +200,8 @@ func TestPowerCutWithoutLossIsRepeated(t *testing.T) {
 		target, all := fakeCluster(false)
 		target.Disks["n2"] = &fakeDisk{of: all[1], takes: 1, after: after}
 		s, err := powerCut(leader)(t.Context(), target, Injection{Shard: 1, Draw: rand.New(rand.NewPCG(1, 1))})
-		if !errors.Is(err, want) || strings.Contains(s.Proof, fmt.Sprintf("cut %d took 1 writes", after+1)) != (want == nil) {
+		if !errors.Is(err, want) ||
+			strings.Contains(s.Proof, fmt.Sprintf("cut %d took 1 writes", after+1)) != (want == nil) {
 			t.Errorf("after %d cuts without effect: proof %q, %v", after, s.Proof, err)
 		}
 		if _, err := s.Heal(t.Context()); err != nil || all[1].Ready(t.Context()) != nil {
@@ -217,7 +232,7 @@ func TestDiskFaultWithoutEffectIsNotProved(t *testing.T) {
 func TestCutWithoutEffectIsNotProved(t *testing.T) {
 	for _, n := range slices.Concat(partitions(), links(), unplugs()) {
 		for _, bad := range []*fakeNetwork{{leaky: true}, {silent: true}} {
-			if n.Nodes > 3 || n.Family != "partition" && bad.leaky {
+			if n.Nodes > 3 || (n.Family != "partition" && bad.leaky) {
 				continue
 			}
 			target, _ := fakeCluster(false)
@@ -253,7 +268,8 @@ func TestLeaderIsCutOff(t *testing.T) {
 	for _, n := range partitions() {
 		if n.Name == "partition-leader" {
 			s, proof, err := fault(t, n, target)
-			if err != nil || !strings.HasPrefix(proof, "n1-n2 n2-n3: 7 packets") || strings.Join(s.Victims, " ") != "n2" {
+			if err != nil || !strings.HasPrefix(proof, "n1-n2 n2-n3: 7 packets") ||
+				strings.Join(s.Victims, " ") != "n2" {
 				t.Errorf("victims %v, proof %q, %v", s.Victims, proof, err)
 			}
 		}
@@ -262,7 +278,11 @@ func TestLeaderIsCutOff(t *testing.T) {
 
 func fault(t *testing.T, n Nemesis, target *Target) (*Fault, string, error) {
 	t.Helper()
-	s, err := n.Inject(t.Context(), target, Injection{Shard: 1, For: time.Millisecond, Draw: rand.New(rand.NewPCG(1, 1))})
+	s, err := n.Inject(t.Context(), target, Injection{
+		Shard: 1,
+		For:   time.Millisecond,
+		Draw:  rand.New(rand.NewPCG(1, 1)),
+	})
 	if err != nil {
 		t.Fatalf("%s: %v", n.Name, err)
 	}
@@ -301,7 +321,20 @@ func TestEachNemesisBreaksAndHealsItsVictims(t *testing.T) {
 					t.Errorf("afterwards: %v", err)
 				}
 			}
-			want := map[string]int{"kill-all": 3, "kill-majority": 2, "pause-majority": 2, "restart-rolling": 3, "mix-pause-kill": 2, "mix-kill-pause": 2, "mix-reload-kill": 2, "mix-hold-kill": 3, "link-loss": 3, "disk-power-cut-all": 3, "disk-lying-power-cut": 3, "partition-bridge": 2}[n.Name]
+			want := map[string]int{
+				"kill-all":             3,
+				"kill-majority":        2,
+				"pause-majority":       2,
+				"restart-rolling":      3,
+				"mix-pause-kill":       2,
+				"mix-kill-pause":       2,
+				"mix-reload-kill":      2,
+				"mix-hold-kill":        3,
+				"link-loss":            3,
+				"disk-power-cut-all":   3,
+				"disk-lying-power-cut": 3,
+				"partition-bridge":     2,
+			}[n.Name]
 			if len(s.Victims) != max(1, want) {
 				t.Errorf("victims %v", s.Victims)
 			}
@@ -315,7 +348,7 @@ func TestKillWithUnreadMessages(t *testing.T) {
 	for _, deaf := range []bool{false, true} {
 		target, all := fakeCluster(deaf)
 		s, err := killWithUnreadMessages(t.Context(), target, Injection{Shard: 1, Draw: rand.New(rand.NewPCG(1, 1))})
-		if errors.Is(err, ErrNoProof) != deaf || err != nil && !deaf {
+		if errors.Is(err, ErrNoProof) != deaf || (err != nil && !deaf) {
 			t.Errorf("deaf %v: %v", deaf, err)
 		}
 		for i, want := range []string{"pause resume", "pause resume kill", "pause resume"} {
@@ -373,7 +406,8 @@ func TestFaultsBeyondRaftAreNotCombined(t *testing.T) {
 	if err := refuseMixture(all[beyondRaft : beyondRaft+1]); err != nil {
 		t.Error(err)
 	}
-	if err := refuseMixture([]Nemesis{all[0], all[beyondRaft]}); err == nil || !strings.Contains(err.Error(), "a run of its own") {
+	err := refuseMixture([]Nemesis{all[0], all[beyondRaft]})
+	if err == nil || !strings.Contains(err.Error(), "a run of its own") {
 		t.Error(err)
 	}
 	if err := refuseMixture(all[:2]); err != nil {

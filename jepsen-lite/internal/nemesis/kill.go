@@ -39,10 +39,41 @@ func anyNode(ctx context.Context, t *Target, b Injection) ([]Node, error) {
 func kills() []Nemesis {
 	const lasts = 3 * time.Second
 	return []Nemesis{
-		{Name: "kill-one", Family: "kill", Does: "kill -9 of a random node", Scope: AtNodes, Lasts: lasts, Single: []Role{Follower}, Inject: kill(anyNode)},
-		{Name: "kill-leader", Family: "kill", Does: "kill -9 of a shard's leader", Scope: AtNodes, Lasts: lasts, Single: []Role{Leader}, Inject: kill(leader)},
-		{Name: "kill-majority", Family: "kill", Does: "kill -9 of a majority of a shard at once: the shard stops until they run again", Scope: AtNodes, Lasts: lasts, Inject: kill(majority)},
-		{Name: "kill-all", Family: "kill", Does: "kill -9 of all nodes of the cluster at once", Scope: Whole, NoShard: true, Lasts: 2 * lasts, Inject: kill(allNodes)},
+		{
+			Name:   "kill-one",
+			Family: "kill",
+			Does:   "kill -9 of a random node",
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Follower},
+			Inject: kill(anyNode),
+		},
+		{
+			Name:   "kill-leader",
+			Family: "kill",
+			Does:   "kill -9 of a shard's leader",
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Leader},
+			Inject: kill(leader),
+		},
+		{
+			Name:   "kill-majority",
+			Family: "kill",
+			Does:   "kill -9 of a majority of a shard at once: the shard stops until they run again",
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Inject: kill(majority),
+		},
+		{
+			Name:    "kill-all",
+			Family:  "kill",
+			Does:    "kill -9 of all nodes of the cluster at once",
+			Scope:   Whole,
+			NoShard: true,
+			Lasts:   2 * lasts,
+			Inject:  kill(allNodes),
+		},
 	}
 }
 
@@ -55,7 +86,11 @@ func kill(choose victimChooser) func(context.Context, *Target, Injection) (*Faul
 			return nil, err
 		}
 		proof, err := killAll(ctx, victims)
-		return &Fault{Victims: ids(victims), Proof: proof, Heal: func(ctx context.Context) (string, error) { return "", restartAll(ctx, victims) }}, err
+		return &Fault{
+			Victims: ids(victims),
+			Proof:   proof,
+			Heal:    func(ctx context.Context) (string, error) { return "", restartAll(ctx, victims) },
+		}, err
 	}
 }
 
@@ -88,8 +123,24 @@ func restartAll(ctx context.Context, nodes []Node) error {
 
 func restarts() []Nemesis {
 	return []Nemesis{
-		{Name: "restart-leader", Family: "restart", Does: "SIGTERM of a shard's leader, which hands over, and a new start", Scope: AtNodes, Lasts: 5 * time.Second, Single: []Role{Leader}, Inject: restart(leader)},
-		{Name: "restart-rolling", Family: "restart", Does: "SIGTERM and a new start of all nodes, one after another, as an upgrade does", NoShard: true, Scope: AtNodes, Lasts: 12 * time.Second, Inject: restart(allNodes)},
+		{
+			Name:   "restart-leader",
+			Family: "restart",
+			Does:   "SIGTERM of a shard's leader, which hands over, and a new start",
+			Scope:  AtNodes,
+			Lasts:  5 * time.Second,
+			Single: []Role{Leader},
+			Inject: restart(leader),
+		},
+		{
+			Name:    "restart-rolling",
+			Family:  "restart",
+			Does:    "SIGTERM and a new start of all nodes, one after another, as an upgrade does",
+			NoShard: true,
+			Scope:   AtNodes,
+			Lasts:   12 * time.Second,
+			Inject:  restart(allNodes),
+		},
 	}
 }
 

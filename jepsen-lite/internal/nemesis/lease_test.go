@@ -19,7 +19,11 @@ func (l fakeLeases) Successor(context.Context, string, int) (string, error) {
 
 // TestLongLeaseNeedsTwoLeaders also checks that the node gets its normal lease back in each case.
 func TestLongLeaseNeedsTwoLeaders(t *testing.T) {
-	for leases, want := range map[fakeLeases]error{{}: nil, {transfer: ErrNoProof}: ErrNoProof, {successor: ErrNoProof}: ErrNoProof} {
+	for leases, want := range map[fakeLeases]error{
+		{}:                      nil,
+		{transfer: ErrNoProof}:  ErrNoProof,
+		{successor: ErrNoProof}: ErrNoProof,
+	} {
 		target, all := fakeCluster(false)
 		target.Leases, target.Network = leases, &fakeNetwork{}
 		s, err := cutWithLongLease(t.Context(), target, Injection{Draw: rand.New(rand.NewPCG(1, 1))})

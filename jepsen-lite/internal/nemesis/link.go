@@ -18,23 +18,70 @@ const (
 func links() []Nemesis {
 	const lasts = 2 * time.Second
 	return []Nemesis{
-		{Name: "link-loss", Family: "link", Does: fmt.Sprintf("%d %% of the packets between the nodes are lost", lostPerMill/10), Needs: []Requirement{OwnNetwork}, Scope: AtNodes, Lasts: lasts, Single: []Role{Either}, Inject: networkFault(loseOnAllLinks)},
-		{Name: "link-slow-one", Family: "link", Does: fmt.Sprintf("the link of a random node carries %d kbit/s (with containers: only what it sends)", slowKilobits), Needs: []Requirement{OwnNetwork}, Scope: AtNodes, Lasts: lasts, Single: []Role{Follower}, Inject: networkFault(slowLink(anyNode))},
-		{Name: "link-slow-leader", Family: "link", Does: fmt.Sprintf("the link of a shard's leader carries %d kbit/s", slowKilobits), Needs: []Requirement{OwnNetwork}, Scope: AtNodes, Lasts: lasts, Single: []Role{Leader}, Inject: networkFault(slowLink(leader))},
+		{
+			Name:   "link-loss",
+			Family: "link",
+			Does:   fmt.Sprintf("%d %% of the packets between the nodes are lost", lostPerMill/10),
+			Needs:  []Requirement{OwnNetwork},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Either},
+			Inject: networkFault(loseOnAllLinks),
+		},
+		{
+			Name:   "link-slow-one",
+			Family: "link",
+			Does: fmt.Sprintf("the link of a random node carries %d kbit/s (with containers: only what it sends)",
+				slowKilobits),
+			Needs:  []Requirement{OwnNetwork},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Follower},
+			Inject: networkFault(slowLink(anyNode)),
+		},
+		{
+			Name:   "link-slow-leader",
+			Family: "link",
+			Does:   fmt.Sprintf("the link of a shard's leader carries %d kbit/s", slowKilobits),
+			Needs:  []Requirement{OwnNetwork},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Leader},
+			Inject: networkFault(slowLink(leader)),
+		},
 	}
 }
 
 func unplugs() []Nemesis {
 	const lasts = 3 * time.Second
 	return []Nemesis{
-		{Name: "unplug-one", Family: "unplug", Does: "the container of a random node is disconnected from its network: clients and HAProxy lose it too, and its address may change", Needs: []Requirement{Engine}, Scope: AtNodes, Lasts: lasts, Inject: networkFault(unplug(anyNode))},
-		{Name: "unplug-leader", Family: "unplug", Does: "the container of a shard's leader is disconnected from its network", Needs: []Requirement{Engine}, Scope: AtNodes, Lasts: lasts, Inject: networkFault(unplug(leader))},
+		{
+			Name:   "unplug-one",
+			Family: "unplug",
+			Does: "the container of a random node is disconnected from its network: " +
+				"clients and HAProxy lose it too, and its address may change",
+			Needs:  []Requirement{Engine},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Inject: networkFault(unplug(anyNode)),
+		},
+		{
+			Name:   "unplug-leader",
+			Family: "unplug",
+			Does:   "the container of a shard's leader is disconnected from its network",
+			Needs:  []Requirement{Engine},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Inject: networkFault(unplug(leader)),
+		},
 	}
 }
 
 // networkFault injects a network fault until it is healed. The proof is the number of packets that
 // were dropped or delayed.
-func networkFault(start func(context.Context, *Target, Injection) (NetworkFault, []string, error)) func(context.Context, *Target, Injection) (*Fault, error) {
+func networkFault(start func(context.Context, *Target, Injection) (NetworkFault, []string, error)) func(
+	context.Context, *Target, Injection,
+) (*Fault, error) {
 	return func(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		o, victims, err := start(ctx, t, b)
 		if err != nil {

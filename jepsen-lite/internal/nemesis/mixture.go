@@ -12,12 +12,65 @@ import (
 
 func mixtures() []Nemesis {
 	return []Nemesis{
-		{Name: "mix-pause-kill", Family: "mixture", Does: "SIGSTOP of a leader; when another leads, kill -9 of that one and SIGCONT of the first: only the third node knows that the old leader was replaced", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: 6 * time.Second, Inject: pauseThenKill},
-		{Name: "mix-kill-pause", Family: "mixture", Does: "kill -9 of a leader and SIGSTOP of another node at once: no quorum", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: killAndPause},
-		{Name: "mix-hold-kill", Family: "mixture", Does: "a leader is stopped while requests collect there; it continues while its followers are stopped, and gets kill -9 after " + unreadFor.String() + "; then the followers continue and execute writes whose clients got no reply", Needs: []Requirement{Linux, Process}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: killWithUnreadMessages},
-		{Name: "mix-reload-kill", Family: "mixture", Does: "HAProxy reloads while a shard's leader is killed with -9", Needs: []Requirement{HAProxy}, Scope: Whole, Lasts: 4 * time.Second, Inject: reloadAndKill},
-		{Name: "mix-stall-cut", Family: "mixture", Does: "fsyncs of a leader block, and it is cut off from the others: it loses the leadership while it has entries that are not synced", Needs: []Requirement{FUSE, OwnNetwork}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: stallAndCut},
-		{Name: "mix-lease-cut", Family: "mixture", Does: "a node is restarted with a long leader lease, made the leader, and cut off: it does not notice that another one leads", Needs: []Requirement{Process, OwnNetwork}, Scope: AtNodes, Lasts: 8 * time.Second, Inject: cutWithLongLease},
+		{
+			Name:   "mix-pause-kill",
+			Family: "mixture",
+			Does: "SIGSTOP of a leader; when another leads, kill -9 of that one and SIGCONT of the first: " +
+				"only the third node knows that the old leader was replaced",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  6 * time.Second,
+			Inject: pauseThenKill,
+		},
+		{
+			Name:   "mix-kill-pause",
+			Family: "mixture",
+			Does:   "kill -9 of a leader and SIGSTOP of another node at once: no quorum",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  4 * time.Second,
+			Inject: killAndPause,
+		},
+		{
+			Name:   "mix-hold-kill",
+			Family: "mixture",
+			Does: "a leader is stopped while requests collect there; it continues while its followers are stopped, " +
+				"and gets kill -9 after " + unreadFor.String() +
+				"; then the followers continue and execute writes whose clients got no reply",
+			Needs:  []Requirement{Linux, Process},
+			Scope:  AtNodes,
+			Lasts:  4 * time.Second,
+			Inject: killWithUnreadMessages,
+		},
+		{
+			Name:   "mix-reload-kill",
+			Family: "mixture",
+			Does:   "HAProxy reloads while a shard's leader is killed with -9",
+			Needs:  []Requirement{HAProxy},
+			Scope:  Whole,
+			Lasts:  4 * time.Second,
+			Inject: reloadAndKill,
+		},
+		{
+			Name:   "mix-stall-cut",
+			Family: "mixture",
+			Does: "fsyncs of a leader block, and it is cut off from the others: it loses the leadership while it " +
+				"has entries that are not synced",
+			Needs:  []Requirement{FUSE, OwnNetwork},
+			Scope:  AtNodes,
+			Lasts:  4 * time.Second,
+			Inject: stallAndCut,
+		},
+		{
+			Name:   "mix-lease-cut",
+			Family: "mixture",
+			Does: "a node is restarted with a long leader lease, made the leader, and cut off: " +
+				"it does not notice that another one leads",
+			Needs:  []Requirement{Process, OwnNetwork},
+			Scope:  AtNodes,
+			Lasts:  8 * time.Second,
+			Inject: cutWithLongLease,
+		},
 	}
 }
 
@@ -58,10 +111,14 @@ func killAndPause(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		}
 		return n.Pause(ctx)
 	})
-	return &Fault{Victims: []string{first.ID(), other.ID()}, Proof: proof, Heal: func(ctx context.Context) (string, error) {
-		still, err := resumeAll(ctx, []Node{other})
-		return still, errors.Join(err, restartAll(ctx, []Node{first}), other.Ready(ctx))
-	}}, err
+	return &Fault{
+		Victims: []string{first.ID(), other.ID()},
+		Proof:   proof,
+		Heal: func(ctx context.Context) (string, error) {
+			still, err := resumeAll(ctx, []Node{other})
+			return still, errors.Join(err, restartAll(ctx, []Node{first}), other.Ready(ctx))
+		},
+	}, err
 }
 
 // collectFor is how long mix-hold-kill lets requests collect at a paused leader. unreadFor is how
@@ -88,9 +145,13 @@ func killWithUnreadMessages(ctx context.Context, t *Target, b Injection) (*Fault
 	}
 	gone, killing := first.Kill(ctx)
 	still, goingOn := resumeAll(ctx, followers)
-	return &Fault{Victims: append([]string{first.ID()}, ids(followers)...), Proof: proof + "; " + gone + "; " + still, Heal: func(ctx context.Context) (string, error) {
-		return "", errors.Join(restartAll(ctx, []Node{first}), waitReady(ctx, followers))
-	}}, errors.Join(err, killing, goingOn)
+	return &Fault{
+		Victims: append([]string{first.ID()}, ids(followers)...),
+		Proof:   proof + "; " + gone + "; " + still,
+		Heal: func(ctx context.Context) (string, error) {
+			return "", errors.Join(restartAll(ctx, []Node{first}), waitReady(ctx, followers))
+		},
+	}, errors.Join(err, killing, goingOn)
 }
 
 // collectRequests pauses the followers, with unread messages from the leader that contain the
@@ -122,9 +183,13 @@ func reloadAndKill(ctx context.Context, t *Target, b Injection) (*Fault, error) 
 		return nil, err
 	}
 	reloaded, err := t.Proxy.Reload(ctx)
-	return &Fault{Victims: []string{victim.ID(), t.Proxy.ID()}, Proof: gone + "; " + reloaded, Heal: func(ctx context.Context) (string, error) {
-		return "", errors.Join(restartAll(ctx, []Node{victim}), t.Proxy.Ready(ctx))
-	}}, err
+	return &Fault{
+		Victims: []string{victim.ID(), t.Proxy.ID()},
+		Proof:   gone + "; " + reloaded,
+		Heal: func(ctx context.Context) (string, error) {
+			return "", errors.Join(restartAll(ctx, []Node{victim}), t.Proxy.Ready(ctx))
+		},
+	}, err
 }
 
 // stallAndCut blocks the leader's fsyncs and cuts it off from the others. So it loses the

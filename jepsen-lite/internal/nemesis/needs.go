@@ -36,13 +36,15 @@ func Requirements() []Requirement {
 // Means describes the requirement for people.
 func (n Requirement) Means() string {
 	return map[Requirement]string{
-		Linux:      "Linux's /proc, which tells if a process really stands still; of a container the engine tells",
-		FUSE:       "a file system of our own under the data of processes: /dev/fuse, and root or the package fuse3",
-		HAProxy:    "HAProxy in front, with the clients going through it (--through haproxy; in containers always)",
-		Engine:     "containers, which their engine can unplug (--target compose)",
-		Process:    "processes, which signals reach within milliseconds; an engine's do not (--target processes)",
-		Zones:      "processes, which the run then starts in the zones a, b and c by turns (--target processes)",
-		OwnNetwork: "a network for each node, in which single directions can be cut: of processes root and the packages iproute2, nftables and util-linux; of containers a kernel with nftables and an image that is made when it is needed",
+		Linux:   "Linux's /proc, which tells if a process really stands still; of a container the engine tells",
+		FUSE:    "a file system of our own under the data of processes: /dev/fuse, and root or the package fuse3",
+		HAProxy: "HAProxy in front, with the clients going through it (--through haproxy; in containers always)",
+		Engine:  "containers, which their engine can unplug (--target compose)",
+		Process: "processes, which signals reach within milliseconds; an engine's do not (--target processes)",
+		Zones:   "processes, which the run then starts in the zones a, b and c by turns (--target processes)",
+		OwnNetwork: "a network for each node, in which single directions can be cut: " +
+			"of processes root and the packages iproute2, nftables and util-linux; " +
+			"of containers a kernel with nftables and an image that is made when it is needed",
 	}[n]
 }
 
@@ -180,7 +182,9 @@ func refuseMixture(chosen []Nemesis) error {
 	beyond := slices.IndexFunc(chosen, func(n Nemesis) bool { return n.Beyond != "" })
 	within := slices.IndexFunc(chosen, func(n Nemesis) bool { return n.Beyond == "" })
 	if beyond >= 0 && within >= 0 {
-		return fmt.Errorf("%s is beyond what Raft promises, and a run of its own: leave it or the others, such as %s, out", chosen[beyond].Name, chosen[within].Name)
+		return fmt.Errorf(
+			"%s is beyond what Raft promises, and a run of its own: leave it or the others, such as %s, out",
+			chosen[beyond].Name, chosen[within].Name)
 	}
 	return nil
 }

@@ -29,16 +29,28 @@ func TestNemesesAreNamedAfterTheirFamily(t *testing.T) {
 
 func TestSelectReadsNamesAndFamilies(t *testing.T) {
 	place := Environment{}
-	for list, want := range map[string]string{"kill-one": "kill-one", "kill": "kill-one kill-leader kill-majority kill-all", "restart,kill-one": "kill-one restart-leader restart-rolling", "none": ""} {
+	for list, want := range map[string]string{
+		"kill-one":         "kill-one",
+		"kill":             "kill-one kill-leader kill-majority kill-all",
+		"restart,kill-one": "kill-one restart-leader restart-rolling",
+		"none":             "",
+	} {
 		chosen, leftOut, err := place.Select(list)
 		if got := strings.Join(names(chosen), " "); got != want || err != nil || len(leftOut) > 0 {
 			t.Errorf("%s: %q, left out %v, %v", list, got, leftOut, err)
 		}
 	}
 	for list, want := range map[string]string{
-		"nonsense": "jepsen-lite nemeses", "kill,nonsense": "nonsense", "all,nonsense": "nonsense", "": "no nemesis", "clock": "simulator", "proxy-kill": "--through haproxy", "mixture": "can't be done here",
+		"nonsense":      "jepsen-lite nemeses",
+		"kill,nonsense": "nonsense",
+		"all,nonsense":  "nonsense",
+		"":              "no nemesis",
+		"clock":         "simulator",
+		"proxy-kill":    "--through haproxy",
+		"mixture":       "can't be done here",
 	} {
-		if chosen, _, err := place.Select(list); err == nil || !strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "not installed") {
+		chosen, _, err := place.Select(list)
+		if err == nil || (!strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "not installed")) {
 			t.Errorf("%q: %v, %v, want an error with %q", list, names(chosen), err, want)
 		}
 	}
@@ -49,7 +61,9 @@ func TestSelectReadsNamesAndFamilies(t *testing.T) {
 func TestNemesisForMoreNodesIsRefused(t *testing.T) {
 	t.Setenv("PATH", t.TempDir()) // no tool for anything
 	for _, place := range []Environment{{Nodes: 3}, {Nodes: 3, Containers: true}} {
-		if chosen, _, err := place.Select("partition-ring"); err == nil || !strings.Contains(err.Error(), "partition-ring can't be done here: it needs at least 4 nodes") {
+		chosen, _, err := place.Select("partition-ring")
+		if err == nil ||
+			!strings.Contains(err.Error(), "partition-ring can't be done here: it needs at least 4 nodes") {
 			t.Errorf("a ring of three: %v, %v", names(chosen), err)
 		}
 	}
@@ -60,7 +74,8 @@ func TestNemesisForMoreNodesIsRefused(t *testing.T) {
 func TestFamilyLeavesOutNemesisForMoreNodes(t *testing.T) {
 	place := Environment{Nodes: 3, Containers: true, Rules: func() error { return nil }}
 	chosen, leftOut, err := place.Select("partition")
-	if err != nil || len(chosen) != 6 || slices.Contains(names(chosen), "partition-ring") || !strings.Contains(leftOut["partition-ring"], "4 nodes") {
+	if err != nil || len(chosen) != 6 || slices.Contains(names(chosen), "partition-ring") ||
+		!strings.Contains(leftOut["partition-ring"], "4 nodes") {
 		t.Errorf("%v, left out %v, %v", names(chosen), leftOut, err)
 	}
 }
@@ -72,7 +87,8 @@ func TestAllLeavesOutWithAReason(t *testing.T) {
 	if leftOut["disk-lying-power-cut"] == "" {
 		t.Error("all has what is beyond Raft")
 	}
-	if err != nil || len(chosen)+len(leftOut) != len(List()) || leftOut["proxy-kill"] == "" || leftOut["kill-one"] != "" {
+	if err != nil || len(chosen)+len(leftOut) != len(List()) || leftOut["proxy-kill"] == "" ||
+		leftOut["kill-one"] != "" {
 		t.Errorf("%v, left out %v, %v", names(chosen), leftOut, err)
 	}
 }
@@ -92,7 +108,8 @@ func TestContainersHaveNoDiskFaults(t *testing.T) {
 				t.Errorf("%s: left out %q", n.Name, leftOut[n.Name])
 			}
 		}
-		if err != nil || !slices.Contains(names(chosen), "unplug-one") || !slices.Contains(names(chosen), "proxy-reload") {
+		if err != nil || !slices.Contains(names(chosen), "unplug-one") ||
+			!slices.Contains(names(chosen), "proxy-reload") {
 			t.Errorf("%v, %v", names(chosen), err)
 		}
 	}

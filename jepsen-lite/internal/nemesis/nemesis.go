@@ -84,13 +84,19 @@ func (s Scope) Collides(other Scope) bool { return s == other || s == Whole || o
 
 // Families returns the families in the order in which they are listed.
 func Families() []string {
-	return []string{"kill", "pause", "slow", "restart", "partition", "link", "zone", "unplug", "disk", "disk-lying", "proxy", "router", "mixture", "grow"}
+	return []string{
+		"kill", "pause", "slow", "restart", "partition", "link", "zone", "unplug", "disk", "disk-lying", "proxy",
+		"router", "mixture", "grow",
+	}
 }
 
 // List returns all nemeses, sorted by family.
 func List() []Nemesis {
 	var all []Nemesis
-	for _, family := range [][]Nemesis{kills(), pauses(), slowness(), restarts(), partitions(), links(), zoneLosses(), unplugs(), disks(), lyingDisks(), proxies(), mixtures(), grows()} {
+	for _, family := range [][]Nemesis{
+		kills(), pauses(), slowness(), restarts(), partitions(), links(), zoneLosses(), unplugs(), disks(),
+		lyingDisks(), proxies(), mixtures(), grows(),
+	} {
 		all = append(all, family...)
 	}
 	return all
@@ -102,6 +108,10 @@ type UnavailableFamily struct{ Family, Reason string }
 // Unavailable returns families that users may expect but that do not exist here.
 func Unavailable() []UnavailableFamily {
 	return []UnavailableFamily{
-		{"clock", "stays with the simulator, because the wall clock of one process or container can't be moved without the host's own: kvsim run --faults all has offsets, jumps, drift and freezes, each for one host"},
+		{
+			"clock",
+			"stays with the simulator, because the wall clock of one process or container can't be moved without the " +
+				"host's own: kvsim run --faults all has offsets, jumps, drift and freezes, each for one host",
+		},
 	}
 }

@@ -38,8 +38,15 @@ func partitions() []Nemesis {
 	var all []Nemesis
 	for _, p := range netns.Partitions() {
 		all = append(all, Nemesis{
-			Name: "partition-" + p.Name, Family: "partition", Does: p.About, Needs: []Requirement{OwnNetwork}, Nodes: p.Least,
-			Single: singlePartitions(p.Name), Scope: AtNodes, Lasts: 2 * time.Second, Inject: partition(p),
+			Name:   "partition-" + p.Name,
+			Family: "partition",
+			Does:   p.About,
+			Needs:  []Requirement{OwnNetwork},
+			Nodes:  p.Least,
+			Single: singlePartitions(p.Name),
+			Scope:  AtNodes,
+			Lasts:  2 * time.Second,
+			Inject: partition(p),
 		})
 	}
 	return all
@@ -102,7 +109,9 @@ func cutLinks(ctx context.Context, t *Target, links []netns.Link) (func(context.
 		healing := cut.Heal(ctx)
 		err := errors.Join(counting, probing, healing)
 		if healing == nil {
-			err = errors.Join(err, await.AllJoined(links, func(l netns.Link) error { return waitConnected(ctx, t.Network, l) }))
+			err = errors.Join(err, await.AllJoined(links, func(l netns.Link) error {
+				return waitConnected(ctx, t.Network, l)
+			}))
 		}
 		return fmt.Sprintf("%s: %s, and at the end no probe passed", linksText(links), proof), err
 	}, nil
@@ -174,7 +183,8 @@ const passesWithin = 10 * time.Second
 func waitConnected(ctx context.Context, n Network, l netns.Link) error {
 	ctx, cancel := context.WithTimeout(ctx, passesWithin)
 	defer cancel()
-	return cluster.WaitFor(ctx, fmt.Sprintf("%s to reach %s, now that the cut was healed", l.From, l.To), func(ctx context.Context) error {
+	return cluster.WaitFor(ctx, fmt.Sprintf("%s to reach %s, now that the cut was healed",
+		l.From, l.To), func(ctx context.Context) error {
 		passed, err := n.Reaches(ctx, l.From, l.To)
 		if err == nil && !passed {
 			err = errors.New("no probe passed")

@@ -12,10 +12,45 @@ import (
 func pauses() []Nemesis {
 	const lasts = time.Second
 	return []Nemesis{
-		{Name: "pause-one", Family: "pause", Does: "SIGSTOP of a random node, and SIGCONT later", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: lasts, Single: []Role{Follower}, Inject: pause(anyNode)},
-		{Name: "pause-leader", Family: "pause", Does: "SIGSTOP of a shard's leader: when it continues, it may still believe that it leads", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: lasts, Single: []Role{Leader}, Inject: pause(leader)},
-		{Name: "pause-majority", Family: "pause", Does: "SIGSTOP of a majority of a shard", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: lasts, Inject: pause(majority)},
-		{Name: "pause-brief", Family: "pause", Does: "SIGSTOP of a shard's leader until another node leads, again and again: clients that wait for the old leader still get its replies", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: 3 * time.Second, Inject: pauseBriefly},
+		{
+			Name:   "pause-one",
+			Family: "pause",
+			Does:   "SIGSTOP of a random node, and SIGCONT later",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Follower},
+			Inject: pause(anyNode),
+		},
+		{
+			Name:   "pause-leader",
+			Family: "pause",
+			Does:   "SIGSTOP of a shard's leader: when it continues, it may still believe that it leads",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Single: []Role{Leader},
+			Inject: pause(leader),
+		},
+		{
+			Name:   "pause-majority",
+			Family: "pause",
+			Does:   "SIGSTOP of a majority of a shard",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Inject: pause(majority),
+		},
+		{
+			Name:   "pause-brief",
+			Family: "pause",
+			Does: "SIGSTOP of a shard's leader until another node leads, again and again: " +
+				"clients that wait for the old leader still get its replies",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  3 * time.Second,
+			Inject: pauseBriefly,
+		},
 	}
 }
 
@@ -113,8 +148,27 @@ const (
 
 func slowness() []Nemesis {
 	return []Nemesis{
-		{Name: "slow-one", Family: "slow", Does: "a random node gets a tenth of its CPU time (SIGSTOP and SIGCONT, ten times a second; a container gets less, by a quota)", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: time.Second, Single: []Role{Follower}, Inject: slow(anyNode)},
-		{Name: "slow-leader", Family: "slow", Does: "a shard's leader gets a tenth of its CPU time", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: time.Second, Single: []Role{Leader}, Inject: slow(leader)},
+		{
+			Name:   "slow-one",
+			Family: "slow",
+			Does: "a random node gets a tenth of its CPU time (SIGSTOP and SIGCONT, ten times a second; " +
+				"a container gets less, by a quota)",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  time.Second,
+			Single: []Role{Follower},
+			Inject: slow(anyNode),
+		},
+		{
+			Name:   "slow-leader",
+			Family: "slow",
+			Does:   "a shard's leader gets a tenth of its CPU time",
+			Needs:  []Requirement{Linux},
+			Scope:  AtNodes,
+			Lasts:  time.Second,
+			Single: []Role{Leader},
+			Inject: slow(leader),
+		},
 	}
 }
 
@@ -148,9 +202,11 @@ func slow(choose victimChooser) func(context.Context, *Target, Injection) (*Faul
 			close(stop)
 			<-done
 			if err == nil && still < leastStill {
-				err = fmt.Errorf("%w: %s stood still for only %.0f %% of the time", ErrNoProof, strings.Join(ids(victims), " and "), 100*still)
+				err = fmt.Errorf("%w: %s stood still for only %.0f %% of the time",
+					ErrNoProof, strings.Join(ids(victims), " and "), 100*still)
 			}
-			return fmt.Sprintf("stood still for %.0f %% of the time", 100*still), errors.Join(err, waitReady(ctx, victims))
+			return fmt.Sprintf("stood still for %.0f %% of the time",
+				100*still), errors.Join(err, waitReady(ctx, victims))
 		}}, nil
 	}
 }

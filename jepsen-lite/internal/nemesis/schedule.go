@@ -53,7 +53,9 @@ const (
 	longestHold   = 4 * time.Second
 	shortestPause = 1 * time.Second
 	longestPause  = 3 * time.Second
-	overlapsOneIn = 2 // a fault that does not collide with the previous one overlaps it with a probability of 1/overlapsOneIn
+	// a fault that does not collide with the previous one overlaps it with a probability of
+	// 1/overlapsOneIn
+	overlapsOneIn = 2
 )
 
 // Draw generates a schedule of random faults for a run of length d. Every nemesis is used once
@@ -63,7 +65,8 @@ func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule,
 	draw := rand.New(rand.NewPCG(seed, 0x6e656d65736973))
 	drawn := map[string]bool{}
 	var bag []Nemesis
-	at, during, before := firstFaultAt, firstFaultAt, Whole // a time after the previous fault, the middle of that fault, and its scope
+	// a time after the previous fault, the middle of that fault, and its scope
+	at, during, before := firstFaultAt, firstFaultAt, Whole
 	for misses := 0; misses < len(from); {
 		if len(bag) == 0 {
 			bag = append(bag, from...)
@@ -73,9 +76,17 @@ func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule,
 		bag = bag[1:]
 		begin, scope := at, n.Scope
 		if !n.Scope.Collides(before) && draw.IntN(overlapsOneIn) == 0 {
-			begin, scope = during, Whole // use Whole so that the next fault does not overlap; it could collide with one of these two
+			// use Whole so that the next fault does not overlap; it could collide with one of these
+			// two
+			begin, scope = during, Whole
 		}
-		p := PlannedFault{Nemesis: n.Name, At: roundToTenths(begin), For: roundToTenths(between(draw, shortestHold, longestHold)), Shard: n.shard(draw, shards), Draw: draw.Uint64() >> 12}
+		p := PlannedFault{
+			Nemesis: n.Name,
+			At:      roundToTenths(begin),
+			For:     roundToTenths(between(draw, shortestHold, longestHold)),
+			Shard:   n.shard(draw, shards),
+			Draw:    draw.Uint64() >> 12,
+		}
 		end := begin + time.Duration(p.For) + n.Lasts
 		if end > d {
 			misses++ // a shorter fault may fit
@@ -83,7 +94,8 @@ func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule,
 		}
 		s.Faults = append(s.Faults, p)
 		drawn[n.Name], misses = true, 0
-		at, during, before = max(at, end+between(draw, shortestPause, longestPause)), begin+time.Duration(p.For)/2, scope
+		at, during, before = max(at,
+			end+between(draw, shortestPause, longestPause)), begin+time.Duration(p.For)/2, scope
 	}
 	for _, n := range from {
 		if !drawn[n.Name] {
@@ -175,7 +187,12 @@ func DrawSingles(seed uint64, d time.Duration, shards int, from []Nemesis) (s Sc
 				continue
 			}
 			s.Faults = append(s.Faults, PlannedFault{
-				Nemesis: a.Name, At: roundToTenths(at), For: roundToTenths(hold), Shard: a.shard(draw, shards), Aim: a.role, Draw: draw.Uint64() >> 12,
+				Nemesis: a.Name,
+				At:      roundToTenths(at),
+				For:     roundToTenths(hold),
+				Shard:   a.shard(draw, shards),
+				Aim:     a.role,
+				Draw:    draw.Uint64() >> 12,
 			})
 			at = end + PauseBetweenSingles
 		}

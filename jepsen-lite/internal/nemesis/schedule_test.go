@@ -21,7 +21,8 @@ func TestScheduleIsDrawnFromTheSeed(t *testing.T) {
 		t.Error("another seed gives the same schedule")
 	}
 	var text bytes.Buffer
-	if err := one.Write(&text); err != nil || !bytes.Contains(text.Bytes(), []byte(`"nemesis": "`+one.Faults[0].Nemesis+`"`)) {
+	err := one.Write(&text)
+	if err != nil || !bytes.Contains(text.Bytes(), []byte(`"nemesis": "`+one.Faults[0].Nemesis+`"`)) {
 		t.Errorf("%v: %s", err, &text)
 	}
 }
@@ -56,7 +57,8 @@ func TestFaultsEndWithinTheTime(t *testing.T) {
 		s, _ := Draw(seed, d, 3, List())
 		for i, p := range s.Faults {
 			n := byName[p.Nemesis]
-			if at := time.Duration(p.At); at < firstFaultAt || at+time.Duration(p.For)+n.Lasts > d+100*time.Millisecond {
+			at := time.Duration(p.At)
+			if at < firstFaultAt || at+time.Duration(p.For)+n.Lasts > d+100*time.Millisecond {
 				t.Errorf("seed %d: %s is not within %s", seed, p, d)
 			}
 			if n.NoShard != (p.Shard < 0) || p.Shard > 2 {
@@ -91,7 +93,13 @@ func TestFaultsCollideByScope(t *testing.T) {
 		a, b Scope
 		want bool
 	}{
-		{AtNodes, AtNodes, true}, {AtNodes, Front, false}, {Front, AtNodes, false}, {Front, Front, true}, {Whole, AtNodes, true}, {Front, Whole, true}, {Whole, Whole, true},
+		{AtNodes, AtNodes, true},
+		{AtNodes, Front, false},
+		{Front, AtNodes, false},
+		{Front, Front, true},
+		{Whole, AtNodes, true},
+		{Front, Whole, true},
+		{Whole, Whole, true},
 	} {
 		if got := c.a.Collides(c.b); got != c.want {
 			t.Errorf("%s and %s: %v", c.a, c.b, got)
@@ -109,7 +117,8 @@ func TestSingleFaultsDoNotOverlap(t *testing.T) {
 	s, noTime := DrawSingles(3, 10*time.Minute, 3, List())
 	again, _ := DrawSingles(3, 10*time.Minute, 3, List())
 	other, _ := DrawSingles(4, 10*time.Minute, 3, List())
-	if !s.OneAtATime || len(noTime) > 0 || len(s.Faults) < 2*kinds || !reflect.DeepEqual(s, again) || reflect.DeepEqual(s.Faults, other.Faults) {
+	if !s.OneAtATime || len(noTime) > 0 || len(s.Faults) < 2*kinds || !reflect.DeepEqual(s, again) ||
+		reflect.DeepEqual(s.Faults, other.Faults) {
 		t.Fatalf("%d faults of %d kinds, no time for %v", len(s.Faults), kinds, noTime)
 	}
 	type kind struct {
@@ -142,11 +151,16 @@ func TestVictimHasTheRoleOfTheSchedule(t *testing.T) {
 	for _, n := range List() {
 		for _, role := range n.Single {
 			for seed := range uint64(10) {
-				if role == Either || n.Family == "slow" && seed > 0 { // its beat is real time
+				if role == Either || (n.Family == "slow" && seed > 0) { // its beat is real time
 					continue
 				}
 				target, _ := fakeCluster(false)
-				s, err := n.Inject(t.Context(), target, Injection{Shard: 1, Aim: role, For: time.Millisecond, Draw: rand.New(rand.NewPCG(seed, 1))})
+				s, err := n.Inject(t.Context(), target, Injection{
+					Shard: 1,
+					Aim:   role,
+					For:   time.Millisecond,
+					Draw:  rand.New(rand.NewPCG(seed, 1)),
+				})
 				if err != nil {
 					t.Fatalf("%s: %v", n.Name, err)
 				}
@@ -165,7 +179,8 @@ func TestVictimHasTheRoleOfTheSchedule(t *testing.T) {
 // with other names.
 func TestSinglesLeaveOutWithAReason(t *testing.T) {
 	chosen, leftOut, err := Environment{Nodes: 3}.Select(Singles)
-	if err != nil || leftOut["router-kill"] == "" || !slices.Contains(names(chosen), "kill-leader") || slices.Contains(names(chosen), "kill-majority") {
+	if err != nil || leftOut["router-kill"] == "" || !slices.Contains(names(chosen), "kill-leader") ||
+		slices.Contains(names(chosen), "kill-majority") {
 		t.Errorf("%v, left out %v, %v", names(chosen), leftOut, err)
 	}
 	if _, _, err := (Environment{}).Select("single,kill-all"); err == nil {
@@ -183,7 +198,11 @@ func TestFaultsInAShardHitItsReplicas(t *testing.T) {
 		for seed := range uint64(10) {
 			synctest.Test(t, func(t *testing.T) {
 				target, _ := fakeCluster(false)
-				s, err := n.Inject(t.Context(), target, Injection{Shard: 0, For: time.Millisecond, Draw: rand.New(rand.NewPCG(seed, 1))})
+				s, err := n.Inject(t.Context(), target, Injection{
+					Shard: 0,
+					For:   time.Millisecond,
+					Draw:  rand.New(rand.NewPCG(seed, 1)),
+				})
 				if err != nil || slices.Contains(s.Victims, "n3") {
 					t.Errorf("%s, seed %d: %+v, %v", n.Name, seed, s, err)
 				}

@@ -19,12 +19,24 @@ func zoneLosses() []Nemesis {
 	const lasts = 5 * time.Second
 	return []Nemesis{
 		{
-			Name: "zone-kill", Family: "zone", Does: "kill -9 of all nodes in the zone of a shard's leader: the other zones must elect a new one",
-			Needs: []Requirement{Zones}, Nodes: zoneNodes, Scope: AtNodes, Lasts: lasts, Inject: loseZone(kill(zoneOfLeader)),
+			Name:   "zone-kill",
+			Family: "zone",
+			Does:   "kill -9 of all nodes in the zone of a shard's leader: the other zones must elect a new one",
+			Needs:  []Requirement{Zones},
+			Nodes:  zoneNodes,
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Inject: loseZone(kill(zoneOfLeader)),
 		},
 		{
-			Name: "zone-cut", Family: "zone", Does: "the zone of a shard's leader is cut off from the others, which must elect a new one",
-			Needs: []Requirement{Zones, OwnNetwork}, Nodes: zoneNodes, Scope: AtNodes, Lasts: lasts, Inject: loseZone(cutZone),
+			Name:   "zone-cut",
+			Family: "zone",
+			Does:   "the zone of a shard's leader is cut off from the others, which must elect a new one",
+			Needs:  []Requirement{Zones, OwnNetwork},
+			Nodes:  zoneNodes,
+			Scope:  AtNodes,
+			Lasts:  lasts,
+			Inject: loseZone(cutZone),
 		},
 	}
 }
@@ -35,7 +47,9 @@ func zoneOfLeader(ctx context.Context, t *Target, b Injection) ([]Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(t.Nodes), func(n Node) bool { return t.Zones[n.ID()] != t.Zones[leader.ID()] }), nil
+	return slices.DeleteFunc(slices.Clone(t.Nodes), func(n Node) bool {
+		return t.Zones[n.ID()] != t.Zones[leader.ID()]
+	}), nil
 }
 
 func cutZone(ctx context.Context, t *Target, b Injection) (*Fault, error) {
@@ -60,7 +74,9 @@ const zoneFailover = 15 * time.Second
 
 // loseZone wraps an Inject function so that it also waits until a node other than the victims leads
 // the shard.
-func loseZone(inject func(context.Context, *Target, Injection) (*Fault, error)) func(context.Context, *Target, Injection) (*Fault, error) {
+func loseZone(inject func(context.Context, *Target, Injection) (*Fault, error)) func(
+	context.Context, *Target, Injection,
+) (*Fault, error) {
 	return func(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 		fault, err := inject(ctx, t, b)
 		if err != nil {

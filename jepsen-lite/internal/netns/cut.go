@@ -22,7 +22,9 @@ const chain = "bridge kvorum forward"
 
 // makeChain creates the nftables chain for all packets that the switch forwards.
 func (n *Network) makeChain(ctx context.Context) error {
-	_, err := n.inSwitch(ctx, "add table bridge kvorum\nadd chain "+chain+" { type filter hook forward priority 0; policy accept; }\n", "nft", "-f", "-")
+	_, err := n.inSwitch(ctx,
+		"add table bridge kvorum\nadd chain "+chain+" { type filter hook forward priority 0; policy accept; }\n",
+		"nft", "-f", "-")
 	return err
 }
 
@@ -82,7 +84,8 @@ func (n *Network) writeRules(ctx context.Context, faults []*Fault, forget *Fault
 		for i, l := range f.Links {
 			// Adding a counter that exists already has no effect.
 			fmt.Fprintf(&script, "add counter bridge kvorum %s\n", f.counter(i))
-			fmt.Fprintf(&script, "add rule %s iifname %q oifname %q ether type ip %scounter name %q drop\n", chain, n.port[l.From], n.port[l.To], Chance(f.PerMill), f.counter(i))
+			fmt.Fprintf(&script, "add rule %s iifname %q oifname %q ether type ip %scounter name %q drop\n",
+				chain, n.port[l.From], n.port[l.To], Chance(f.PerMill), f.counter(i))
 		}
 	}
 	if forget != nil {

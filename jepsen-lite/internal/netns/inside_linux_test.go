@@ -21,7 +21,8 @@ func TestProbesKeepTheirThread(t *testing.T) {
 		wantReach(ctx, t, n)
 	}
 	for _, cmd := range sleepers {
-		check(t, cmd.Process.Signal(syscall.SIGTERM)) // not SIGKILL, which the kernel would send if the thread had ended
+		// not SIGKILL, which the kernel would send if the thread had ended
+		check(t, cmd.Process.Signal(syscall.SIGTERM))
 		if err := cmd.Wait(); err == nil || err.Error() != "signal: terminated" {
 			t.Errorf("it ended: %v", err)
 		}

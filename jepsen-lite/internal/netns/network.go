@@ -42,7 +42,8 @@ func Possible() error { return possible() }
 
 // cleanerScript waits for the end of its input and then removes the interface $1 and the namespaces
 // in the other arguments.
-const cleanerScript = `read -r _; ip link del "$1" 2>/dev/null; shift; for n; do ip netns del "$n" 2>/dev/null; done; exit 0`
+const cleanerScript = `read -r _; ip link del "$1" 2>/dev/null; shift; for n; do ip netns del "$n" 2>/dev/null; ` +
+	`done; exit 0`
 
 // New creates a namespace for each member and connects them. Several networks can exist at the same
 // time. The error is an ErrNoNamespaces if this host or user cannot create namespaces.
@@ -61,7 +62,12 @@ func New(ctx context.Context, members ...string) (*Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Network{id: "kv" + hex.EncodeToString(id[:]), subnet: subnet, members: members, port: map[string]string{Host: "host"}}
+	n := &Network{
+		id:      "kv" + hex.EncodeToString(id[:]),
+		subnet:  subnet,
+		members: members,
+		port:    map[string]string{Host: "host"},
+	}
 	for i, m := range members {
 		if _, double := n.port[m]; double {
 			return nil, fmt.Errorf("netns: member %q twice", m)
@@ -181,12 +187,15 @@ func run(ctx context.Context, input, program string, arguments ...string) (strin
 	cmd := exec.CommandContext(ctx, program, arguments...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &problems
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s %s: %w: %s", program, strings.Join(arguments, " "), err, strings.TrimSpace(problems.String()))
+		return "", fmt.Errorf("%s %s: %w: %s",
+			program, strings.Join(arguments, " "), err, strings.TrimSpace(problems.String()))
 	}
 	return out.String(), nil
 }
 
 // inSwitch runs a program in the namespace of the switch.
 func (n *Network) inSwitch(ctx context.Context, input, program string, arguments ...string) (string, error) {
-	return run(ctx, input, "nsenter", append([]string{"--net=" + n.file(n.switchName()), "--", program}, arguments...)...)
+	return run(ctx, input, "nsenter", append([]string{
+		"--net=" + n.file(n.switchName()), "--", program,
+	}, arguments...)...)
 }

@@ -126,7 +126,8 @@ func TestConnectionsSurviveACut(t *testing.T) {
 	check(t, err)
 	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	if _, err := n.Dial(short, "b", l.Addr().String()); !errors.Is(err, context.DeadlineExceeded) && !os.IsTimeout(err) {
+	if _, err := n.Dial(short, "b", l.Addr().String()); !errors.Is(err, context.DeadlineExceeded) &&
+		!os.IsTimeout(err) {
 		t.Errorf("dial across the cut: %v", err)
 	}
 	_, err = from.Write([]byte("late"))

@@ -86,7 +86,14 @@ func names(nodes []*cluster.Node) (all []string) {
 // cutLeader cuts links of the current leader until the other nodes have elected a new one and
 // acknowledged a write. The old leader must not acknowledge any write in this time. Then it heals
 // the cut, and waits until there is one leader and all nodes return the same value.
-func cutLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, n *netns.Network, round int, partition func([]string, string) []netns.Link) {
+func cutLeader(
+	ctx context.Context,
+	t *testing.T,
+	c *cluster.Cluster,
+	n *netns.Network,
+	round int,
+	partition func([]string, string) []netns.Link,
+) {
 	t.Helper()
 	old, err := c.Leader(ctx, 0)
 	check(t, err)
@@ -119,8 +126,10 @@ func cutLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, n *netns.N
 	after := fmt.Sprint("after ", round)
 	check(t, put(ctx, c.Nodes, "key", after))
 	check(t, agree(ctx, c.Nodes, "key", after))
-	t.Logf("%s cut: %s leads after %s, a write acknowledged after %s, packets dropped %v; healed: %s leads, all agree after %s",
-		old.Name, next.Name, elected.Round(time.Millisecond), served.Round(time.Millisecond), dropped, last.Name, time.Since(healed).Round(time.Millisecond))
+	t.Logf("%s cut: %s leads after %s, a write acknowledged after %s, packets dropped %v; healed: "+
+		"%s leads, all agree after %s",
+		old.Name, next.Name, elected.Round(time.Millisecond), served.Round(time.Millisecond), dropped, last.Name,
+		time.Since(healed).Round(time.Millisecond))
 }
 
 // TestAnotherLeaderIsElectedDuringACut isolates the leader completely, or cuts only the packets

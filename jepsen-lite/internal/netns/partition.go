@@ -45,7 +45,12 @@ func Partitions() []Partition {
 		{Name: "halves", About: "two halves see nothing of each other", Least: 2, Links: order(Halves)},
 		{Name: "mute", About: "nobody hears one member, it hears all", Least: 2, Links: Mute},
 		{Name: "deaf", About: "one member hears nobody, all hear it", Least: 2, Links: Deaf},
-		{Name: "bridge", About: "two halves see nothing of each other, but one member sees both", Least: 3, Links: order(Bridge)},
+		{
+			Name:  "bridge",
+			About: "two halves see nothing of each other, but one member sees both",
+			Least: 3,
+			Links: order(Bridge),
+		},
 		{Name: "ring", About: "each member sees only its two neighbours", Least: 4, Links: order(Ring)},
 	}
 }

@@ -65,7 +65,7 @@ func TestPartitionsOfUpToNineMembers(t *testing.T) {
 				members = append(members, fmt.Sprint("m", i))
 			}
 			links := p.Links(members, members[size/2])
-			if size >= p.Least && len(links) == 0 || size >= 3 && len(links) >= size*(size-1) {
+			if (size >= p.Least && len(links) == 0) || (size >= 3 && len(links) >= size*(size-1)) {
 				t.Errorf("%s of %d members cuts %d links", p.Name, size, len(links))
 			}
 			seen := map[Link]bool{}

@@ -49,7 +49,9 @@ func Queue(kilobits int) ([]string, error) {
 		return nil, fmt.Errorf("netns: %d kilobits per second", kilobits)
 	}
 	burst := max(kilobits*1000/8/100, 4000) // bytes in 10 ms, and at least two packets
-	return []string{"tbf", "rate", fmt.Sprintf("%dkbit", kilobits), "burst", fmt.Sprint(burst), "latency", longestWait}, nil
+	return []string{
+		"tbf", "rate", fmt.Sprintf("%dkbit", kilobits), "burst", fmt.Sprint(burst), "latency", longestWait,
+	}, nil
 }
 
 // Queued reads the number of delayed packets from the output of tc -s -j qdisc show.

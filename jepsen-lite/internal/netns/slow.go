@@ -40,7 +40,8 @@ func (n *Network) Slow(ctx context.Context, member string, kilobits int) (*Slow,
 	s := &Slow{Member: member, network: n}
 	n.slow = append(n.slow, s)
 	err = s.atBothEnds(func(prefix []string, device string) error {
-		_, err := run(ctx, "", prefix[0], append(append(prefix[1:], "tc", "qdisc", "replace", "dev", device, "root"), queue...)...)
+		_, err := run(ctx, "", prefix[0],
+			append(append(prefix[1:], "tc", "qdisc", "replace", "dev", device, "root"), queue...)...)
 		return err
 	})
 	if err != nil {

@@ -87,7 +87,13 @@ func (c *clients) keys() []string { return append(append([]string(nil), c.regist
 // invariants. Each violation that they report is prefixed with name.
 func (c *clients) applications(name string) workload.Applications {
 	broken := func(err error) { c.unexpectedReply(fmt.Errorf("%s: %w", name, err)) }
-	return workload.Applications{Credentials: c.credentials, Seed: c.config.Seed, Endpoints: c.endpoints, Broken: broken, ClockError: 0.05}
+	return workload.Applications{
+		Credentials: c.credentials,
+		Seed:        c.config.Seed,
+		Endpoints:   c.endpoints,
+		Broken:      broken,
+		ClockError:  0.05,
+	}
 }
 
 // run runs the clients until ctx ends. Clients of one episode finish their last operations while
@@ -127,7 +133,10 @@ func (c *clients) run(ctx context.Context) {
 
 // wait waits after run until all clients have finished their last operations.
 func (c *clients) wait(ctx context.Context) error {
-	return cluster.Await(ctx, func() error { c.finishing.Wait(); return nil })
+	return cluster.Await(ctx, func() error {
+		c.finishing.Wait()
+		return nil
+	})
 }
 
 // episode creates the keys and clients of one episode. Each shard has its own clients, except for
@@ -138,8 +147,16 @@ func (c *clients) episode(number int) (each []workload.Config) {
 	clients := max(1, c.config.Clients/shards)
 	for shard := range shards {
 		config := workload.Config{
-			Seed: c.config.Seed, Clients: clients, First: c.next, Endpoints: c.endpoints, EndpointsOnly: c.only, PrefixBytes: prefixBytes, Backups: true, Unexpected: c.unexpectedReply,
-			Credentials: c.credentials, Pause: time.Duration(float64(time.Second) * float64(clients*shards) / float64(c.config.Rate)),
+			Seed:          c.config.Seed,
+			Clients:       clients,
+			First:         c.next,
+			Endpoints:     c.endpoints,
+			EndpointsOnly: c.only,
+			PrefixBytes:   prefixBytes,
+			Backups:       true,
+			Unexpected:    c.unexpectedReply,
+			Credentials:   c.credentials,
+			Pause:         time.Duration(float64(time.Second) * float64(clients*shards) / float64(c.config.Rate)),
 		}
 		c.next += clients
 		config.Keys = c.draw("abc", number, shard, keysOfShard, 4)
@@ -157,7 +174,8 @@ func (c *clients) episode(number int) (each []workload.Config) {
 func (c *clients) autoBatching(config workload.Config, episode, shard int) workload.Config {
 	config.Shared, config.Clients, config.First = true, batchingClients, c.next
 	c.next += batchingClients
-	config.Pause, config.Tick = time.Millisecond, time.Duration(4*batchingClients*c.config.Shards)*time.Second/time.Duration(c.config.Rate)
+	config.Pause, config.Tick = time.Millisecond,
+		time.Duration(4*batchingClients*c.config.Shards)*time.Second/time.Duration(c.config.Rate)
 	config.Keys, config.Lists, config.Backups = c.draw("s", episode, shard, keysOfShard, 4), nil, false
 	c.registers = append(c.registers, config.Keys...)
 	return config
@@ -199,7 +217,8 @@ func (c *clients) newProbes(number int) (all []workload.AvailabilityProbe) {
 		for _, way := range slices.Sorted(maps.Keys(ways)) {
 			probe := workload.AvailabilityProbe{
 				Credentials: c.credentials, First: c.next, Endpoints: ways[way], Every: probeEvery, Limit: probeLimit,
-				Keys: c.draw(map[string]string{ThroughNodes: "n", ThroughHAProxy: "h"}[way], number, shard, probeClients, 26/c.config.Shards),
+				Keys: c.draw(map[string]string{ThroughNodes: "n", ThroughHAProxy: "h"}[way], number, shard,
+					probeClients, 26/c.config.Shards),
 			}
 			for range probeClients {
 				c.probes[c.next] = way
@@ -231,12 +250,21 @@ func (c *clients) readAll(ctx context.Context, endpoints []string) error {
 			if ctx.Err() != nil {
 				return
 			}
-			config := workload.Config{Credentials: c.credentials, Seed: c.config.Seed, First: c.next, Endpoints: []string{endpoint}, Keys: group}
+			config := workload.Config{
+				Credentials: c.credentials,
+				Seed:        c.config.Seed,
+				First:       c.next,
+				Endpoints:   []string{endpoint},
+				Keys:        group,
+			}
 			c.next++
 			busy <- struct{}{}
 			reading.Go(func() {
 				defer func() { <-busy }()
-				if err := c.config.limits.awaitRecovery(ctx, func(ctx context.Context) error { return workload.ReadAll(ctx, config, c.rec) }); err != nil {
+				err := c.config.limits.awaitRecovery(ctx, func(ctx context.Context) error {
+					return workload.ReadAll(ctx, config, c.rec)
+				})
+				if err != nil {
 					fail(fmt.Errorf("client %d, %d keys from %q: %w", config.First, len(group), group[0], err))
 				}
 			})

@@ -70,7 +70,8 @@ func TestProgressDoesNotCountProbes(t *testing.T) {
 		}
 	}
 	if told := int(clients.written.Load()); told != r.Writes || told == 0 || probes == 0 {
-		t.Errorf("told of %d writes; the result has %d, and %d of probes; applied in all: %d", told, r.Writes, probes, r.Operations[lin.Applied])
+		t.Errorf("told of %d writes; the result has %d, and %d of probes; applied in all: %d",
+			told, r.Writes, probes, r.Operations[lin.Applied])
 	}
 }
 
@@ -83,16 +84,19 @@ func TestUnexpectedRepliesAreFindings(t *testing.T) {
 		w.Header().Set(wire.HeaderOutcome, string(wire.NotApplied))
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusBadRequest)
-		fmt.Fprintf(w, `{"type":"about:blank","title":"no","status":400,"code":%q,"outcome":"not-applied","detail":"no such letters"}`, wire.CodeInvalidRequest)
+		fmt.Fprintf(w, `{"type":"about:blank","title":"no","status":400,"code":%q,"outcome":"not-applied",`+
+			`"detail":"no such letters"}`, wire.CodeInvalidRequest)
 		if r.Method == http.MethodPut {
 			stop()
 		}
 	}))
 	defer server.Close()
-	clients := newClients(Config{Seed: 1, Shards: 1, Rate: 200, Clients: 4, Through: ThroughHAProxy}, fakeSystem{url: server.URL}, NewRecorder())
+	clients := newClients(Config{Seed: 1, Shards: 1, Rate: 200, Clients: 4, Through: ThroughHAProxy},
+		fakeSystem{url: server.URL}, NewRecorder())
 	clients.run(ctx)
 	clients.finishing.Wait()
-	if told := clients.unexpectedReplies(); len(told) == 0 || len(told) > maxUnexpected || !strings.Contains(told[0], "no such letters") {
+	told := clients.unexpectedReplies()
+	if len(told) == 0 || len(told) > maxUnexpected || !strings.Contains(told[0], "no such letters") {
 		t.Errorf("told: %q", told)
 	}
 }

@@ -18,7 +18,13 @@ import (
 )
 
 func (s *containers) newTarget() *nemesis.Target {
-	t := &nemesis.Target{Network: containerNetwork{s}, Unplugger: containerUnplugger{s}, Throttle: s.throttle, Proxy: container{s, "haproxy"}, Router: container{s, routerService}}
+	t := &nemesis.Target{
+		Network:   containerNetwork{s},
+		Unplugger: containerUnplugger{s},
+		Throttle:  s.throttle,
+		Proxy:     container{s, "haproxy"},
+		Router:    container{s, routerService},
+	}
 	for _, service := range s.Nodes() {
 		t.Nodes = append(t.Nodes, container{s, service})
 	}
@@ -99,8 +105,10 @@ type state struct {
 	ExitCode        int
 	connected       bool // to the cluster's network
 	throttled       bool // has a quota of CPU time
-	restarts        int  // how often the engine restarted the container after an unexpected exit, since the last explicit start
-	id              string
+	// how often the engine restarted the container after an unexpected exit, since the last
+	// explicit start
+	restarts int
+	id       string
 }
 
 const routerService = "router"
@@ -121,10 +129,14 @@ func (c container) state(ctx context.Context) (state, error) {
 		NetworkSettings struct{ Networks map[string]any }
 	}
 	if err := json.Unmarshal([]byte(text), &all); err != nil || len(all) != 1 {
-		return state{}, fmt.Errorf("docker inspect %s: %w", c.service, errors.Join(err, fmt.Errorf("%d containers", len(all))))
+		return state{}, fmt.Errorf("docker inspect %s: %w",
+			c.service, errors.Join(err, fmt.Errorf("%d containers", len(all))))
 	}
 	now := all[0].State
-	now.id, now.restarts, now.connected, now.throttled = id, all[0].RestartCount, len(all[0].NetworkSettings.Networks) > 0, all[0].HostConfig.CPUQuota > 0
+	now.id = id
+	now.restarts = all[0].RestartCount
+	now.connected = len(all[0].NetworkSettings.Networks) > 0
+	now.throttled = all[0].HostConfig.CPUQuota > 0
 	return now, nil
 }
 
@@ -201,7 +213,8 @@ func (c container) Ready(ctx context.Context) error {
 			err = fmt.Errorf("%s does not run", c.service)
 		}
 		if err == nil && c.service == routerService {
-			_, err = c.of.Docker(ctx, "exec", now.id, "/kvorum", "health", "--timeout="+probeTimeout.String(), "http://127.0.0.1:8080/v1/health/ready")
+			_, err = c.of.Docker(ctx, "exec", now.id, "/kvorum", "health", "--timeout="+probeTimeout.String(),
+				"http://127.0.0.1:8080/v1/health/ready")
 		}
 		return err
 	})
@@ -288,7 +301,9 @@ func (s *containers) throttle(ctx context.Context, member string) (nemesis.Netwo
 	if err != nil {
 		return nil, err
 	}
-	if _, err = c.do(ctx, func(s state) bool { return s.throttled }, "update", "--cpu-period", fmt.Sprint(quotaPeriod.Microseconds()), "--cpu-quota", fmt.Sprint(quota.Microseconds())); err != nil {
+	_, err = c.do(ctx, func(s state) bool { return s.throttled }, "update", "--cpu-period",
+		fmt.Sprint(quotaPeriod.Microseconds()), "--cpu-quota", fmt.Sprint(quota.Microseconds()))
+	if err != nil {
 		return nil, errors.Join(err, c.unthrottle(ctx))
 	}
 	return throttled{c, before[member], time.Now()}, nil
@@ -310,9 +325,11 @@ func (t throttled) Proof(ctx context.Context) (string, error) {
 	now := usage[t.service]
 	periods, waited := now.Throttled-t.before.Throttled, now.Waited-t.before.Waited
 	if all := time.Since(t.began) / quotaPeriod; err == nil && float64(periods) < leastThrottled*float64(all) {
-		err = fmt.Errorf("%w: %s wanted more CPU time than it has in only %d periods of %d", nemesis.ErrNoProof, t.service, periods, all)
+		err = fmt.Errorf("%w: %s wanted more CPU time than it has in only %d periods of %d",
+			nemesis.ErrNoProof, t.service, periods, all)
 	}
-	return fmt.Sprintf("its threads waited %.1f s, in %d periods of %s, for CPU time", waited.Seconds(), periods, quotaPeriod), err
+	return fmt.Sprintf("its threads waited %.1f s, in %d periods of %s, for CPU time",
+		waited.Seconds(), periods, quotaPeriod), err
 }
 
 func (t throttled) Heal(ctx context.Context) error { return t.unthrottle(ctx) }

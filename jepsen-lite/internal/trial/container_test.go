@@ -20,7 +20,9 @@ func TestChoiceOfAVictimWaitsForHAProxy(t *testing.T) {
 			return
 		}
 		w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
-		_ = json.NewEncoder(w).Encode(wire.ClusterStatus{Shards: []wire.ShardStatus{{Replicas: make([]wire.ReplicaStatus, 3)}}})
+		_ = json.NewEncoder(w).Encode(wire.ClusterStatus{
+			Shards: []wire.ShardStatus{{Replicas: make([]wire.ReplicaStatus, 3)}},
+		})
 	}))
 	defer haproxy.Close()
 	kv, err := client.New(client.Config{Endpoints: []string{haproxy.URL}, Timeout: 200 * time.Millisecond})

@@ -37,7 +37,8 @@ func (c containerNetwork) Reaches(ctx context.Context, from, to string) (bool, e
 	if err != nil {
 		return false, err
 	}
-	_, err = c.of.Docker(ctx, "exec", id, "/kvorum", "health", "--timeout="+probeTimeout.String(), "http://"+to+":8080/v1/health/live")
+	_, err = c.of.Docker(ctx, "exec", id, "/kvorum", "health", "--timeout="+probeTimeout.String(),
+		"http://"+to+":8080/v1/health/live")
 	return err == nil, ctx.Err()
 }
 
@@ -53,7 +54,8 @@ func (l containerPacketLoss) Proof(ctx context.Context) (string, error) {
 	for i, c := range counts {
 		sum += c.Dropped
 		if link := l.Links[i]; l.PerMill == 1000 && c.Passed > 0 {
-			return "", fmt.Errorf("%w: %d packets passed from %s to %s", nemesis.ErrNoProof, c.Passed, link.From, link.To)
+			return "", fmt.Errorf("%w: %d packets passed from %s to %s",
+				nemesis.ErrNoProof, c.Passed, link.From, link.To)
 		}
 	}
 	return fmt.Sprintf("%d packets dropped", sum), checkPacketCount(sum, l.PerMill, "dropped")
@@ -63,7 +65,8 @@ type containerSlowLink struct{ *dockernet.Slow }
 
 func (s containerSlowLink) Proof(ctx context.Context) (string, error) {
 	packets, err := s.Held(ctx)
-	return fmt.Sprintf("%d packets had to wait or were dropped", packets), errors.Join(err, checkPacketCount(packets, 0, "held up"))
+	return fmt.Sprintf("%d packets had to wait or were dropped",
+		packets), errors.Join(err, checkPacketCount(packets, 0, "held up"))
 }
 
 // containerUnplugger disconnects a container from the network completely.

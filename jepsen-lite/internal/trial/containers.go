@@ -69,7 +69,8 @@ func newContainers(ctx context.Context, c Config) (*containers, error) {
 	if err := errors.Join(os.MkdirAll(s.logs, 0o755), os.MkdirAll(s.data, 0o755)); err != nil {
 		return nil, err
 	}
-	if s.Compose, err = cluster.NewCompose(ctx, c.Checkout, fmt.Sprintf("kvorum-jepsen-%d", os.Getpid()), c.Nodes); err != nil {
+	s.Compose, err = cluster.NewCompose(ctx, c.Checkout, fmt.Sprintf("kvorum-jepsen-%d", os.Getpid()), c.Nodes)
+	if err != nil {
 		return nil, err
 	}
 	c.Say("building the images")
@@ -97,7 +98,12 @@ func (s *containers) start(ctx context.Context) error {
 	}
 	s.front = s.Front()
 	var err error
-	if s.kv, err = client.New(client.Config{Endpoints: []string{s.URL()}, Timeout: statusTimeout, AttemptTimeout: statusTimeout}); err != nil {
+	s.kv, err = client.New(client.Config{
+		Endpoints:      []string{s.URL()},
+		Timeout:        statusTimeout,
+		AttemptTimeout: statusTimeout,
+	})
+	if err != nil {
 		return err
 	}
 	if err := s.waitHealthy(ctx); err != nil || len(s.Nodes()) == cluster.ComposeNodes {

@@ -11,7 +11,8 @@ import (
 
 // limit determines the deadline of one phase of a trial.
 type limit struct {
-	overtime time.Duration // the phase ends this long after Config.Time has passed, counted from the start of the cluster
+	// the phase ends this long after Config.Time has passed, counted from the start of the cluster
+	overtime time.Duration
 	grace    time.Duration // or this long after an interrupt, if that is earlier
 }
 
@@ -58,7 +59,10 @@ func (l limits) begin(interrupt context.Context, d time.Duration) (phases, conte
 		ctx, end := context.WithCancelCause(all)
 		timer := time.AfterFunc(d+l.overtime, func() { end(errOvertime) })
 		stop := context.AfterFunc(interrupt, func() { time.AfterFunc(l.grace, func() { end(errInterrupted) }) })
-		context.AfterFunc(ctx, func() { timer.Stop(); stop() })
+		context.AfterFunc(ctx, func() {
+			timer.Stop()
+			stop()
+		})
 		return ctx
 	}
 	return phases{phase(l.cluster), phase(l.cleanup), phase(l.check), phase(l.report)}, cancel

@@ -27,7 +27,8 @@ func TestPhasesEndInTime(t *testing.T) {
 			for i, ctx := range []context.Context{phase.cluster, phase.cleanup, phase.check, phase.report} {
 				<-ctx.Done()
 				if took := time.Since(start) + l.lateReturn; took >= c.want || context.Cause(ctx) != c.cause {
-					t.Errorf("phase %d ends after %s with %q, want less than %s and %q", i, took, context.Cause(ctx), c.want, c.cause)
+					t.Errorf("phase %d ends after %s with %q, want less than %s and %q",
+						i, took, context.Cause(ctx), c.want, c.cause)
 				}
 			}
 		})
@@ -40,9 +41,14 @@ func TestFinalReadEndsAtSilentNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	c := &clients{rec: NewRecorder(), config: Config{limits: limits{recovery: 10 * time.Millisecond}}, registers: slices.Repeat([]string{"a"}, 10_000)}
+	c := &clients{
+		rec:       NewRecorder(),
+		config:    Config{limits: limits{recovery: 10 * time.Millisecond}},
+		registers: slices.Repeat([]string{"a"}, 10_000),
+	}
 	var r Result
-	if r.succeeded(t.Context(), "the final read", c.readAll(t.Context(), []string{"http://" + silent.Addr().String()})) || len(r.Findings) != 1 {
+	if r.succeeded(t.Context(), "the final read",
+		c.readAll(t.Context(), []string{"http://" + silent.Addr().String()})) || len(r.Findings) != 1 {
 		t.Errorf("findings: %q", r.Findings)
 	}
 }

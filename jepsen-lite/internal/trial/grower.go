@@ -30,12 +30,13 @@ const replicasOfShard = 3
 // the default split.
 func (g grower) Split(ctx context.Context, shard int) (proof string, err error) {
 	by := []wire.SplitBy{wire.BySize, wire.ByLoad, ""}[shard%3]
-	return proof, g.atAny(ctx, fmt.Sprintf("shard %d to be split", shard), func(ctx context.Context, n *cluster.Node) error {
-		split, err := n.Split(ctx, wire.Shard(shard), by)
-		by = ""
-		proof = fmt.Sprintf("shard %d hands %v to the new shard %d", shard, split.Slots, split.NewShard)
-		return err
-	})
+	return proof, g.atAny(ctx, fmt.Sprintf("shard %d to be split", shard),
+		func(ctx context.Context, n *cluster.Node) error {
+			split, err := n.Split(ctx, wire.Shard(shard), by)
+			by = ""
+			proof = fmt.Sprintf("shard %d hands %v to the new shard %d", shard, split.Slots, split.NewShard)
+			return err
+		})
 }
 
 // atAny repeats a request to the nodes that run until one of them carries it out.
@@ -71,7 +72,9 @@ func (g grower) Whole(ctx context.Context) error {
 }
 
 func (g grower) Drain(ctx context.Context, node string) error {
-	return g.atAny(ctx, node+" to be drained", func(ctx context.Context, n *cluster.Node) error { return n.Drain(ctx, node) })
+	return g.atAny(ctx, node+" to be drained", func(ctx context.Context, n *cluster.Node) error {
+		return n.Drain(ctx, node)
+	})
 }
 
 func (g grower) Remove(ctx context.Context, node string) error {
@@ -81,7 +84,8 @@ func (g grower) Remove(ctx context.Context, node string) error {
 			return nil
 		}
 		plan, err := n.Plan(ctx) // an earlier request of unknown outcome may have removed it
-		if err == nil && len(plan.Nodes) > 0 && !slices.ContainsFunc(plan.Nodes, func(p wire.PlacementNode) bool { return p.Name == node }) {
+		if err == nil && len(plan.Nodes) > 0 &&
+			!slices.ContainsFunc(plan.Nodes, func(p wire.PlacementNode) bool { return p.Name == node }) {
 			return nil
 		}
 		return refusal
@@ -93,7 +97,8 @@ func (g grower) Moving(ctx context.Context) (proof string, err error) {
 		for _, shard := range status.Shards {
 			for _, r := range shard.Replicas {
 				if r.Status != nil && len(r.Status.Configuration.Learners) > 0 {
-					proof = fmt.Sprintf("while shard %d had the learner %s", shard.Shard, r.Status.Configuration.Learners[0])
+					proof = fmt.Sprintf("while shard %d had the learner %s",
+						shard.Shard, r.Status.Configuration.Learners[0])
 					return nil
 				}
 			}
@@ -106,7 +111,9 @@ func (g grower) Moving(ctx context.Context) (proof string, err error) {
 func (g grower) HasReplicas(ctx context.Context, node string) error {
 	return g.waitStatus(ctx, node+" to get a replica", func(status wire.ClusterStatus) error {
 		for _, shard := range status.Shards {
-			if slices.ContainsFunc(shard.Replicas, func(r wire.ReplicaStatus) bool { return r.ID == node && ready(r) == nil }) {
+			if slices.ContainsFunc(shard.Replicas, func(r wire.ReplicaStatus) bool {
+				return r.ID == node && ready(r) == nil
+			}) {
 				return nil
 			}
 		}
@@ -239,9 +246,11 @@ func checkRoutes(shards []wire.ShardStatus, writes []cluster.Access) (proof stri
 	var leaders []string
 	for i, shard := range shards {
 		if w := writes[i]; w.Shard != fmt.Sprintf("s%d", shard.Shard) || w.Asked != shard.Leader {
-			return "", fmt.Errorf("slot %s is in shard %d, which %q leads, and HAProxy sends it to %s as part of %q", w.Slot, shard.Shard, shard.Leader, w.Asked, w.Shard)
+			return "", fmt.Errorf("slot %s is in shard %d, which %q leads, and HAProxy sends it to %s as part of %q",
+				w.Slot, shard.Shard, shard.Leader, w.Asked, w.Shard)
 		}
 		leaders = append(leaders, shard.Leader)
 	}
-	return fmt.Sprintf("HAProxy sends the writes of %d shards to their leaders %s", len(shards), strings.Join(leaders, ", ")), nil
+	return fmt.Sprintf("HAProxy sends the writes of %d shards to their leaders %s",
+		len(shards), strings.Join(leaders, ", ")), nil
 }

@@ -68,9 +68,20 @@ func TestTrialEndsWhereverItHangs(t *testing.T) {
 func interruptAt(t *testing.T, program, step string) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	h := hangingSystem{step: step, hang: func() { interrupt(); select {} }}
+	h := hangingSystem{step: step, hang: func() {
+		interrupt()
+		select {}
+	}}
 	c := Config{
-		Target: Processes, Through: ThroughNodes, Program: program, Flags: cluster.FastRaft(), Out: t.TempDir(), Shards: 1, Nodes: 1, Clients: 1, Rate: 100,
+		Target:   Processes,
+		Through:  ThroughNodes,
+		Program:  program,
+		Flags:    cluster.FastRaft(),
+		Out:      t.TempDir(),
+		Shards:   1,
+		Nodes:    1,
+		Clients:  1,
+		Rate:     100,
 		Nemeses:  []nemesis.Nemesis{harmless("fault", nemesis.Whole, "x", nil, func() { h.at("fault") })},
 		Schedule: nemesis.Schedule{Faults: []nemesis.PlannedFault{planned("fault", -1, 100*time.Millisecond)}},
 	}

@@ -147,7 +147,12 @@ func (s *injector) inject(ctx context.Context, p nemesis.PlannedFault) InjectedF
 	defer cancel()
 	leader := s.leader(limited, p.Shard)
 	result := InjectedFault{PlannedFault: p, from: s.rec.Now()}
-	fault, err := n.Inject(limited, s.target, nemesis.Injection{Shard: p.Shard, Aim: p.Aim, For: time.Duration(p.For), Draw: rand.New(rand.NewPCG(p.Draw, 1))})
+	fault, err := n.Inject(limited, s.target, nemesis.Injection{
+		Shard: p.Shard,
+		Aim:   p.Aim,
+		For:   time.Duration(p.For),
+		Draw:  rand.New(rand.NewPCG(p.Draw, 1)),
+	})
 	if fault == nil { // nothing was broken
 		result.to = s.rec.Now()
 		result.NotProved = fmt.Sprint(err)
@@ -223,10 +228,17 @@ func (s *injector) roleOf(victims []string, leader string) nemesis.Role {
 // annotate records in the history and the trace viewer that the fault was active on its victims,
 // from its injection until the time healing.
 func (s *injector) annotate(result *InjectedFault, healing int64) {
-	ends := s.rec.viewer.Fault(result.from, result.Nemesis, s.byName[result.Nemesis].Does, strings.Join(result.Victims, ", "))
+	ends := s.rec.viewer.Fault(result.from, result.Nemesis, s.byName[result.Nemesis].Does,
+		strings.Join(result.Victims, ", "))
 	ends(healing)
 	for _, victim := range result.Victims {
-		s.rec.annotate(lin.Annotation{Kind: "fault", Text: result.Nemesis, Node: victim, Start: result.from, End: healing})
+		s.rec.annotate(lin.Annotation{
+			Kind:  "fault",
+			Text:  result.Nemesis,
+			Node:  victim,
+			Start: result.from,
+			End:   healing,
+		})
 	}
 }
 

@@ -15,7 +15,11 @@ import (
 func TestVerdictOfEachResult(t *testing.T) {
 	proved := InjectedFault{PlannedFault: nemesis.PlannedFault{Nemesis: "kill-one"}, Proof: "gone"}
 	unproved := InjectedFault{PlannedFault: nemesis.PlannedFault{Nemesis: "kill-one"}, NotProved: "it runs"}
-	broken := InjectedFault{PlannedFault: nemesis.PlannedFault{Nemesis: "kill-one"}, Proof: "gone", NotHealed: "not ready"}
+	broken := InjectedFault{
+		PlannedFault: nemesis.PlannedFault{Nemesis: "kill-one"},
+		Proof:        "gone",
+		NotHealed:    "not ready",
+	}
 	for name, c := range map[string]struct {
 		history     lin.Verdict
 		writes      int
@@ -25,26 +29,37 @@ func TestVerdictOfEachResult(t *testing.T) {
 		want        Verdict
 		doubt       string
 	}{
-		"all well":             {lin.Linearizable, 50, []InjectedFault{proved}, nil, false, Linearizable, ""},
-		"not linearizable":     {lin.Violation, 50, []InjectedFault{proved}, nil, false, Violation, ""},
-		"... and unproved":     {lin.Violation, 0, []InjectedFault{unproved}, nil, true, Violation, "it runs"},
-		"undecided":            {lin.Undecided, 50, []InjectedFault{proved}, nil, false, Undecided, ""},
-		"methods disagree":     {lin.Disagreement, 50, []InjectedFault{proved}, nil, false, "error", ""},
-		"not proved":           {lin.Linearizable, 50, []InjectedFault{unproved}, nil, false, Unproved, "it runs"},
-		"never began":          {lin.Linearizable, 50, nil, nil, false, Unproved, "1 faults"},
-		"did not come back":    {lin.Linearizable, 50, []InjectedFault{broken}, nil, false, Violation, ""},
-		"ended unasked":        {lin.Linearizable, 50, []InjectedFault{proved}, []string{"n1 ended unasked"}, false, Violation, ""},
+		"all well":          {lin.Linearizable, 50, []InjectedFault{proved}, nil, false, Linearizable, ""},
+		"not linearizable":  {lin.Violation, 50, []InjectedFault{proved}, nil, false, Violation, ""},
+		"... and unproved":  {lin.Violation, 0, []InjectedFault{unproved}, nil, true, Violation, "it runs"},
+		"undecided":         {lin.Undecided, 50, []InjectedFault{proved}, nil, false, Undecided, ""},
+		"methods disagree":  {lin.Disagreement, 50, []InjectedFault{proved}, nil, false, "error", ""},
+		"not proved":        {lin.Linearizable, 50, []InjectedFault{unproved}, nil, false, Unproved, "it runs"},
+		"never began":       {lin.Linearizable, 50, nil, nil, false, Unproved, "1 faults"},
+		"did not come back": {lin.Linearizable, 50, []InjectedFault{broken}, nil, false, Violation, ""},
+		"ended unasked": {
+			lin.Linearizable, 50, []InjectedFault{proved}, []string{"n1 ended unasked"}, false, Violation, "",
+		},
 		"too few":              {lin.Linearizable, 49, []InjectedFault{proved}, nil, false, Vacuous, "only 49"},
 		"interrupted":          {lin.Linearizable, 50, []InjectedFault{proved}, nil, true, Undecided, "interrupted"},
 		"too few, interrupted": {lin.Linearizable, 1, []InjectedFault{proved}, nil, true, Undecided, "interrupted"},
 	} {
-		config := Config{Time: 10 * time.Second, Shards: 2, Schedule: nemesis.Schedule{Faults: make([]nemesis.PlannedFault, 1)}}
+		config := Config{
+			Time:     10 * time.Second,
+			Shards:   2,
+			Schedule: nemesis.Schedule{Faults: make([]nemesis.PlannedFault, 1)},
+		}
 		r := newResult(config)
-		r.Report.Verdict, r.Writes, r.faults, r.Findings, r.Interrupted = c.history, c.writes, c.faults, c.findings, c.interrupted
+		r.Report.Verdict = c.history
+		r.Writes = c.writes
+		r.faults = c.faults
+		r.Findings = c.findings
+		r.Interrupted = c.interrupted
 		r.reads, r.Set.Changes, r.written = 50, 50, map[wire.Shard]int{0: c.writes - 25, 1: 25}
 		r.Applications = allSucceeded()
 		r.judge(config)
-		if doubts := strings.Join(r.Doubts, "; "); r.Verdict != c.want || !strings.Contains(doubts, c.doubt) || (c.doubt == "") != (doubts == "") {
+		doubts := strings.Join(r.Doubts, "; ")
+		if r.Verdict != c.want || !strings.Contains(doubts, c.doubt) || (c.doubt == "") != (doubts == "") {
 			t.Errorf("%s: %s, doubts %q; want %s, %q", name, r.Verdict, doubts, c.want, c.doubt)
 		}
 	}
@@ -67,7 +82,8 @@ func TestTooFewOperationsProveNothing(t *testing.T) {
 		r := newResult(config)
 		r.Writes, r.reads, r.written = c.writes, c.reads, map[wire.Shard]int{0: 25, 1: c.inSecond}
 		r.Set.Changes, r.Applications = c.changes, allSucceeded()
-		if got := strings.Join(r.tooLittle(config), "; "); !strings.HasPrefix(got, c.want) || (c.want == "") != (got == "") {
+		got := strings.Join(r.tooLittle(config), "; ")
+		if !strings.HasPrefix(got, c.want) || (c.want == "") != (got == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
@@ -88,9 +104,11 @@ func TestApplicationsMustHaveChecked(t *testing.T) {
 		change func(*workload.ApplicationsReport)
 		want   Verdict
 	}{
-		"transfer applied": {func(a *workload.ApplicationsReport) { delete(a.Successes, workload.Transferred) }, Vacuous},
-		"lock taken":       {func(a *workload.ApplicationsReport) { delete(a.Successes, workload.Locked) }, Vacuous},
-		"no order":         {func(a *workload.ApplicationsReport) { a.Undecided = "no order" }, Undecided},
+		"transfer applied": {
+			func(a *workload.ApplicationsReport) { delete(a.Successes, workload.Transferred) }, Vacuous,
+		},
+		"lock taken": {func(a *workload.ApplicationsReport) { delete(a.Successes, workload.Locked) }, Vacuous},
+		"no order":   {func(a *workload.ApplicationsReport) { a.Undecided = "no order" }, Undecided},
 	} {
 		config := Config{Shards: 1}
 		r := newResult(config)
@@ -111,7 +129,8 @@ func TestLaggingReplicasAreFound(t *testing.T) {
 		t.Error(err)
 	}
 	all[2].applied = 8
-	if err := findLagging(all); err == nil || !strings.Contains(err.Error(), "c (shard 1) has executed up to entry 8, d (shard 1) up to 9") {
+	err := findLagging(all)
+	if err == nil || !strings.Contains(err.Error(), "c (shard 1) has executed up to entry 8, d (shard 1) up to 9") {
 		t.Error(err)
 	}
 }
@@ -131,7 +150,14 @@ func TestBeyondRaftIsLabelled(t *testing.T) {
 }
 
 func write(key, value string, outcome lin.Outcome, at int64) lin.Operation {
-	o := lin.Operation{Kind: lin.CAS, Key: key, Input: lin.Input{Value: value, Revision: 1}, Outcome: outcome, Call: at, Return: at + 1}
+	o := lin.Operation{
+		Kind:    lin.CAS,
+		Key:     key,
+		Input:   lin.Input{Value: value, Revision: 1},
+		Outcome: outcome,
+		Call:    at,
+		Return:  at + 1,
+	}
 	if outcome == lin.Applied {
 		o.Output = lin.Output{Result: lin.OK, Revision: uint64(at)}
 	}
@@ -139,7 +165,14 @@ func write(key, value string, outcome lin.Outcome, at int64) lin.Operation {
 }
 
 func read(key, value string, at int64) lin.Operation {
-	o := lin.Operation{Kind: lin.Get, Key: key, Outcome: lin.Applied, Output: lin.Output{Result: lin.OK, Value: value, Revision: 9}, Call: at, Return: at + 1}
+	o := lin.Operation{
+		Kind:    lin.Get,
+		Key:     key,
+		Outcome: lin.Applied,
+		Output:  lin.Output{Result: lin.OK, Value: value, Revision: 9},
+		Call:    at,
+		Return:  at + 1,
+	}
 	if value == "" {
 		o.Output = lin.Output{Result: lin.Absent}
 	}
@@ -151,15 +184,26 @@ func TestLostAndRepeatedAppendsAreFound(t *testing.T) {
 		operations []lin.Operation
 		want       string // "": nothing is wrong
 	}{
-		"good":            {[]lin.Operation{write("l", "a", lin.Applied, 1), write("l", "a b", lin.Unknown, 2), write("l", "a c", lin.Applied, 3), write("l", "a c d", lin.NotApplied, 4), read("l", "a c", 9)}, ""},
+		"good": {
+			[]lin.Operation{
+				write("l", "a", lin.Applied, 1), write("l", "a b", lin.Unknown, 2), write("l", "a c", lin.Applied, 3),
+				write("l", "a c d", lin.NotApplied, 4), read("l", "a c", 9),
+			},
+			"",
+		},
 		"doubt is there":  {[]lin.Operation{write("l", "a", lin.Unknown, 1), read("l", "a", 9)}, ""},
 		"nobody appended": {[]lin.Operation{read("l", "", 9)}, ""},
-		"lost":            {[]lin.Operation{write("l", "a", lin.Applied, 1), write("l", "a b", lin.Applied, 2), read("l", "a", 9)}, "b is lost"},
-		"all lost":        {[]lin.Operation{write("l", "a", lin.Applied, 1), read("l", "a", 5), read("l", "", 9)}, "a is lost"},
-		"twice":           {[]lin.Operation{write("l", "a", lin.Applied, 1), read("l", "a a", 9)}, "holds a twice"},
-		"refused":         {[]lin.Operation{write("l", "a", lin.NotApplied, 1), read("l", "a", 9)}, "refused append of a"},
-		"reordered":       {[]lin.Operation{write("l", "a b", lin.Applied, 1), read("l", "b a", 9)}, "no beginning"},
-		"never read":      {[]lin.Operation{write("l", "a", lin.Applied, 1)}, "never read"},
+		"lost": {
+			[]lin.Operation{write("l", "a", lin.Applied, 1), write("l", "a b", lin.Applied, 2), read("l", "a", 9)},
+			"b is lost",
+		},
+		"all lost": {
+			[]lin.Operation{write("l", "a", lin.Applied, 1), read("l", "a", 5), read("l", "", 9)}, "a is lost",
+		},
+		"twice":      {[]lin.Operation{write("l", "a", lin.Applied, 1), read("l", "a a", 9)}, "holds a twice"},
+		"refused":    {[]lin.Operation{write("l", "a", lin.NotApplied, 1), read("l", "a", 9)}, "refused append of a"},
+		"reordered":  {[]lin.Operation{write("l", "a b", lin.Applied, 1), read("l", "b a", 9)}, "no beginning"},
+		"never read": {[]lin.Operation{write("l", "a", lin.Applied, 1)}, "never read"},
 	} {
 		got := strings.Join(judgeLists(c.operations, []string{"l"}), "; ")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
@@ -170,10 +214,16 @@ func TestLostAndRepeatedAppendsAreFound(t *testing.T) {
 
 func TestLongestWithoutService(t *testing.T) {
 	at := func(shard wire.Shard, seconds float64, kind lin.Kind) lin.Operation {
-		return lin.Operation{Kind: kind, Outcome: lin.Applied, Return: int64(seconds * 1e9), Receipt: &lin.Receipt{Shard: uint32(shard)}}
+		return lin.Operation{
+			Kind:    kind,
+			Outcome: lin.Applied,
+			Return:  int64(seconds * 1e9),
+			Receipt: &lin.Receipt{Shard: uint32(shard)},
+		}
 	}
 	s := services([]lin.Operation{
-		at(0, 1, lin.Put), at(0, 2, lin.Put), at(0, 5, lin.Put), at(0, 9, lin.Put), at(1, 1, lin.CAS), at(1, 3, lin.Put), at(1, 6, lin.Delete), at(1, 9.5, lin.Put),
+		at(0, 1, lin.Put), at(0, 2, lin.Put), at(0, 5, lin.Put), at(0, 9, lin.Put), at(1, 1, lin.CAS),
+		at(1, 3, lin.Put), at(1, 6, lin.Delete), at(1, 9.5, lin.Put),
 		at(0, 6, lin.Get), // reads do not count as writes
 	}, Config{Shards: 2, Through: ThroughNodes}, &clients{}, 10e9)[ThroughNodes]
 	if got, want := s.longest(0, 10e9), (Gap{4, 0, 5}); got != want {
@@ -192,10 +242,19 @@ func TestLongestWithoutService(t *testing.T) {
 
 func TestLeadersAreReadFromReceipts(t *testing.T) {
 	done := func(node string, term uint64, at int64, kind lin.Kind) lin.Operation {
-		return lin.Operation{Kind: kind, Outcome: lin.Applied, Node: node, Return: at, Receipt: &lin.Receipt{Shard: 1, Term: term}}
+		return lin.Operation{
+			Kind:    kind,
+			Outcome: lin.Applied,
+			Node:    node,
+			Return:  at,
+			Receipt: &lin.Receipt{Shard: 1, Term: term},
+		}
 	}
-	got := leaders([]lin.Operation{done("n1", 2, 10, lin.Put), done("n1", 2, 5, lin.Put), done("n3", 2, 1, lin.Get), done("n2", 3, 20, lin.CAS)})
-	if len(got) != 2 || got[0].Text != "n1 in term 2" || got[0].Start != 5 || got[1].Text != "n2 in term 3" || got[1].Node != "shard 1" {
+	got := leaders([]lin.Operation{
+		done("n1", 2, 10, lin.Put), done("n1", 2, 5, lin.Put), done("n3", 2, 1, lin.Get), done("n2", 3, 20, lin.CAS),
+	})
+	if len(got) != 2 || got[0].Text != "n1 in term 2" || got[0].Start != 5 || got[1].Text != "n2 in term 3" ||
+		got[1].Node != "shard 1" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -22,18 +22,22 @@ func judgeLists(operations []lin.Operation, keys []string) (findings []string) {
 		findings = append(findings, duplicates(key, elements)...)
 		for i := range operations {
 			o := &operations[i]
-			if o.Key != key || o.Kind != lin.CAS && o.Kind != lin.Create {
+			if o.Key != key || (o.Kind != lin.CAS && o.Kind != lin.Create) {
 				continue
 			}
 			asked := workload.Elements(o.Input.Value)
 			there := slices.Contains(elements, asked[len(asked)-1])
 			switch {
 			case o.Outcome == lin.Applied && !there:
-				findings = append(findings, fmt.Sprintf("list %q: the acknowledged append of %s is lost", key, asked[len(asked)-1]))
-			case o.Outcome == lin.Applied && (len(elements) < len(asked) || !slices.Equal(elements[:len(asked)], asked)):
-				findings = append(findings, fmt.Sprintf("list %q: its version with %d elements is no beginning of the last one", key, len(asked)))
+				findings = append(findings,
+					fmt.Sprintf("list %q: the acknowledged append of %s is lost", key, asked[len(asked)-1]))
+			case o.Outcome == lin.Applied &&
+				(len(elements) < len(asked) || !slices.Equal(elements[:len(asked)], asked)):
+				findings = append(findings, fmt.Sprintf(
+					"list %q: its version with %d elements is no beginning of the last one", key, len(asked)))
 			case o.Outcome == lin.NotApplied && there:
-				findings = append(findings, fmt.Sprintf("list %q: the refused append of %s is there", key, asked[len(asked)-1]))
+				findings = append(findings,
+					fmt.Sprintf("list %q: the refused append of %s is there", key, asked[len(asked)-1]))
 			}
 		}
 	}
@@ -45,7 +49,8 @@ func lastRead(operations []lin.Operation, key string) *lin.Operation {
 	var last *lin.Operation
 	for i := range operations {
 		o := &operations[i]
-		if o.Key == key && o.Kind == lin.Get && o.Input.Consistency == "" && o.Output.Result != "" && (last == nil || o.Call > last.Call) {
+		if o.Key == key && o.Kind == lin.Get && o.Input.Consistency == "" && o.Output.Result != "" &&
+			(last == nil || o.Call > last.Call) {
 			last = o
 		}
 	}

@@ -28,7 +28,9 @@ func newNetwork(ctx context.Context, c Config) (*netns.Network, func(string) clu
 
 // needs reports whether a nemesis of the schedule has the requirement.
 func (c Config) needs(need nemesis.Requirement) bool {
-	return slices.ContainsFunc(c.Schedule.Faults, func(s nemesis.PlannedFault) bool { return slices.Contains(c.needsOf(s.Nemesis), need) })
+	return slices.ContainsFunc(c.Schedule.Faults, func(s nemesis.PlannedFault) bool {
+		return slices.Contains(c.needsOf(s.Nemesis), need)
+	})
 }
 
 func (c Config) needsOf(name string) []nemesis.Requirement {
@@ -89,5 +91,6 @@ type slowLink struct{ *netns.Slow }
 
 func (s slowLink) Proof(ctx context.Context) (string, error) {
 	held, err := s.Held(ctx)
-	return fmt.Sprintf("%d packets had to wait or were dropped", held.Packets), errors.Join(err, checkPacketCount(held.Packets, 0, "held up"))
+	return fmt.Sprintf("%d packets had to wait or were dropped",
+		held.Packets), errors.Join(err, checkPacketCount(held.Packets, 0, "held up"))
 }

@@ -49,7 +49,12 @@ func statesIn(status wire.ClusterStatus) (all []replicaState, err error) {
 				err = errors.Join(err, fmt.Errorf("shard %d: %w", shard.Shard, notReady))
 				continue
 			}
-			all = append(all, replicaState{node: r.ID, shard: shard.Shard, applied: r.Status.AppliedIndex, digest: r.Status.Digest})
+			all = append(all, replicaState{
+				node:    r.ID,
+				shard:   shard.Shard,
+				applied: r.Status.AppliedIndex,
+				digest:  r.Status.Digest,
+			})
 		}
 	}
 	return all, err
@@ -90,7 +95,8 @@ func readOrder(all []replicaState, directories map[string]string) (o order) {
 				continue
 			}
 			if want := replay.DigestAt(s.applied); want != s.digest {
-				o.findings = append(o.findings, fmt.Sprintf("%s at index %d holds the state %s, the log gives %s", s, s.applied, s.digest, want))
+				o.findings = append(o.findings,
+					fmt.Sprintf("%s at index %d holds the state %s, the log gives %s", s, s.applied, s.digest, want))
 			}
 		}
 	}
@@ -112,7 +118,8 @@ func differentStates(all []replicaState) (findings []string) {
 	for i, a := range all {
 		for _, b := range all[:i] {
 			if a.shard == b.shard && a.applied == b.applied && a.digest != b.digest {
-				findings = append(findings, fmt.Sprintf("at index %d %s holds the state %s and %s holds %s", a.applied, a, a.digest, b, b.digest))
+				findings = append(findings, fmt.Sprintf("at index %d %s holds the state %s and %s holds %s",
+					a.applied, a, a.digest, b, b.digest))
 			}
 		}
 	}
@@ -121,7 +128,9 @@ func differentStates(all []replicaState) (findings []string) {
 
 // shard replays the log of one shard. part is the initial state of a shard that was created by a
 // split, and nil for other shards. If the log cannot be replayed, the returned string says why.
-func (o *order) shard(shard wire.Shard, part *commitlog.SplitSnapshot, all []replicaState, directories map[string]string) (*commitlog.Replay, string) {
+func (o *order) shard(
+	shard wire.Shard, part *commitlog.SplitSnapshot, all []replicaState, directories map[string]string,
+) (*commitlog.Replay, string) {
 	var disks []disk
 	for _, s := range all {
 		if s.shard != shard {
@@ -176,7 +185,8 @@ func (o *order) joinLogs(disks []disk, first uint64) (log []nodedisk.Entry, why 
 	from := ""
 	for _, d := range disks {
 		if last := max(d.image.Last, d.image.SnapshotIndex()); last < d.applied {
-			o.findings = append(o.findings, fmt.Sprintf("%s has executed entries up to %d, and its disk has them up to %d", d, d.applied, last))
+			o.findings = append(o.findings,
+				fmt.Sprintf("%s has executed entries up to %d, and its disk has them up to %d", d, d.applied, last))
 		}
 		if d.image.First > first {
 			why = fmt.Sprintf("%s has cut off its log before entry %d behind a snapshot", d, d.image.First)
@@ -190,7 +200,8 @@ func (o *order) joinLogs(disks []disk, first uint64) (log []nodedisk.Entry, why 
 	for _, d := range disks {
 		executed := d.executed()
 		if at := firstDifference(log, executed); at > 0 {
-			o.findings = append(o.findings, fmt.Sprintf("%s and %s have executed different entries at index %d", from, d, at))
+			o.findings = append(o.findings,
+				fmt.Sprintf("%s and %s have executed different entries at index %d", from, d, at))
 			continue
 		}
 		end := log[len(log)-1].Index
@@ -200,7 +211,9 @@ func (o *order) joinLogs(disks []disk, first uint64) (log []nodedisk.Entry, why 
 		if d.image.First > end+1 {
 			return nil, why
 		}
-		log = append(slices.Clip(log), executed[sort.Search(len(executed), func(i int) bool { return executed[i].Index > end }):]...)
+		log = append(slices.Clip(log), executed[sort.Search(len(executed), func(i int) bool {
+			return executed[i].Index > end
+		}):]...)
 	}
 	return log, ""
 }

@@ -55,7 +55,10 @@ func TestDifferentLogsAreFound(t *testing.T) {
 // complete log of another node.
 func TestLogsAreJoined(t *testing.T) {
 	node := func(name string, applied, first, last, snapshot uint64) disk {
-		d := disk{replicaState: replicaState{node: name, applied: applied}, image: nodedisk.Image{First: first, Last: last}}
+		d := disk{
+			replicaState: replicaState{node: name, applied: applied},
+			image:        nodedisk.Image{First: first, Last: last},
+		}
 		for i := first; i <= last; i++ {
 			d.image.Entries = append(d.image.Entries, nodedisk.Entry{Index: i, Term: 1})
 		}
@@ -75,7 +78,11 @@ func TestLogsAreJoined(t *testing.T) {
 		"and went on further": {[]disk{node("a", 9, 4, 9, 5), node("b", 6, 1, 6, 0)}, 9, ""},
 		"all were cut off":    {[]disk{node("a", 9, 4, 9, 5), node("b", 9, 3, 9, 5)}, 0, ""},
 		"too early to join":   {[]disk{node("a", 9, 8, 9, 8), node("b", 6, 1, 6, 0)}, 0, ""},
-		"not on the disk":     {[]disk{node("a", 9, 1, 9, 0), node("b", 9, 1, 3, 0)}, 9, "b (shard 0) has executed entries up to 9, and its disk has them up to 3"},
+		"not on the disk": {
+			[]disk{node("a", 9, 1, 9, 0), node("b", 9, 1, 3, 0)},
+			9,
+			"b (shard 0) has executed entries up to 9, and its disk has them up to 3",
+		},
 	} {
 		var o order
 		log, why := o.joinLogs(c.disks, 1)
@@ -106,7 +113,13 @@ func TestSnapshotsFillHolesOfLogs(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(directory, "snapshots", "1-5-1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, content := range map[string][]byte{"identity.json": []byte("{}"), "raft.db": nil, "../journal": nil, "snapshots/1-5-1/meta.json": meta, "snapshots/1-5-1/state.bin": state} {
+	for name, content := range map[string][]byte{
+		"identity.json":             []byte("{}"),
+		"raft.db":                   nil,
+		"../journal":                nil,
+		"snapshots/1-5-1/meta.json": meta,
+		"snapshots/1-5-1/state.bin": state,
+	} {
 		if err := os.WriteFile(filepath.Join(directory, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -75,7 +75,8 @@ func undisturbed(faults []InjectedFault, i int) map[string]float64 {
 		disturbed := false
 		for j, o := range faults {
 			meanwhile := j != i && o.Began <= end && o.Ended >= s.Began
-			disturbed = disturbed || meanwhile && (s.Shard < 0 || o.Shard >= 0 || way == ThroughHAProxy || len(o.Victims) > 1)
+			disturbed = disturbed ||
+				(meanwhile && (s.Shard < 0 || o.Shard >= 0 || way == ThroughHAProxy || len(o.Victims) > 1))
 		}
 		if !disturbed {
 			own[way] = gap.Seconds

@@ -14,11 +14,24 @@ import (
 
 // put returns a write of a client that a shard acknowledged after the given time.
 func put(client int, shard wire.Shard, seconds float64) lin.Operation {
-	return lin.Operation{Client: client, Kind: lin.Put, Outcome: lin.Applied, Return: int64(seconds * 1e9), Receipt: &lin.Receipt{Shard: uint32(shard)}}
+	return lin.Operation{
+		Client:  client,
+		Kind:    lin.Put,
+		Outcome: lin.Applied,
+		Return:  int64(seconds * 1e9),
+		Receipt: &lin.Receipt{Shard: uint32(shard)},
+	}
 }
 
 func injected(name string, role nemesis.Role, shard int, from, to float64) InjectedFault {
-	return InjectedFault{PlannedFault: nemesis.PlannedFault{Nemesis: name, Shard: shard}, Role: role, Began: from, Ended: to, from: int64(from * 1e9), to: int64(to * 1e9)}
+	return InjectedFault{
+		PlannedFault: nemesis.PlannedFault{Nemesis: name, Shard: shard},
+		Role:         role,
+		Began:        from,
+		Ended:        to,
+		from:         int64(from * 1e9),
+		to:           int64(to * 1e9),
+	}
 }
 
 // measured returns the result of a trial of 20 s with two shards. The clients used HAProxy, and
@@ -39,8 +52,10 @@ func TestTimesWithoutService(t *testing.T) {
 		put(1, 1, 0.5), put(1, 1, 3.5), put(1, 1, 20),
 		put(7, 0, 5), put(7, 0, 11.5), put(7, 1, 2), put(7, 1, 2.5),
 	},
-		injected("a", nemesis.Leader, 0, 1, 3), injected("a", nemesis.Leader, 0, 10.5, 12), injected("a", nemesis.Leader, 0, 15.2, 15.8),
-		injected("a", nemesis.Follower, 0, 15.85, 15.9), injected("b", nemesis.Leader, 1, 15.3, 15.4), injected("c", nemesis.Either, -1, 16.5, 17), injected("c", nemesis.Either, -1, 2, 2.2),
+		injected("a", nemesis.Leader, 0, 1, 3), injected("a", nemesis.Leader, 0, 10.5, 12),
+		injected("a", nemesis.Leader, 0, 15.2, 15.8),
+		injected("a", nemesis.Follower, 0, 15.85, 15.9), injected("b", nemesis.Leader, 1, 15.3, 15.4),
+		injected("c", nemesis.Either, -1, 16.5, 17), injected("c", nemesis.Either, -1, 2, 2.2),
 	)
 	spread := func(n, nWorst, h, hWorst float64) map[string]Spread {
 		return map[string]Spread{ThroughNodes: {n, nWorst}, ThroughHAProxy: {h, hWorst}}
@@ -69,14 +84,17 @@ func TestTimesWithoutService(t *testing.T) {
 func TestFaultsWithoutProofAreNotMeasured(t *testing.T) {
 	idle := injected("a", nemesis.Leader, 0, 1, 3)
 	idle.NotProved = "it runs"
-	if r := measured(nil, idle); len(r.Outages) != 0 || !strings.Contains(r.details(), "a: ; it runs") || strings.Contains(r.details(), "without service") {
+	r := measured(nil, idle)
+	if len(r.Outages) != 0 || !strings.Contains(r.details(), "a: ; it runs") ||
+		strings.Contains(r.details(), "without service") {
 		t.Errorf("%+v", r.Outages)
 	}
 }
 
 // TestResultFileIsReadBack checks that Load reads what a trial writes.
 func TestResultFileIsReadBack(t *testing.T) {
-	r := measured([]lin.Operation{put(1, 0, 1), put(7, 0, 5)}, injected("a", nemesis.Leader, 0, 1, 3), injected("c", nemesis.Either, -1, 16.5, 17))
+	r := measured([]lin.Operation{put(1, 0, 1), put(7, 0, 5)}, injected("a", nemesis.Leader, 0, 1, 3),
+		injected("c", nemesis.Either, -1, 16.5, 17))
 	directory := t.TempDir()
 	if _, err := Load(directory); err == nil {
 		t.Error("a directory without a result was read")

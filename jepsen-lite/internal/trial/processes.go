@@ -53,7 +53,16 @@ func newProcesses(ctx context.Context, c Config) (p *processes, err error) {
 			err = errors.Join(err, p.close(ctx))
 		}
 	}()
-	options := cluster.Options{Binary: c.Program, Dir: data, Name: "jepsen-lite", Shards: c.Shards, Nodes: c.Nodes, TLS: c.TLS, Zones: c.needs(nemesis.Zones), Flags: append(wholeLog(), c.Flags...)}
+	options := cluster.Options{
+		Binary: c.Program,
+		Dir:    data,
+		Name:   "jepsen-lite",
+		Shards: c.Shards,
+		Nodes:  c.Nodes,
+		TLS:    c.TLS,
+		Zones:  c.needs(nemesis.Zones),
+		Flags:  append(wholeLog(), c.Flags...),
+	}
 	if p.network, options.Place, err = newNetwork(ctx, c); err != nil {
 		return p, err
 	}

@@ -21,8 +21,12 @@ func TestReloadWaitsForANewWorker(t *testing.T) {
 		}
 		return a, nil
 	}
-	ask := func(context.Context) error { asked++; return nil }
-	if proof, err := reloaded(t.Context(), ask, worker); err != nil || proof != "HAProxy's worker is process 9, was 8" || asked != 1 {
+	ask := func(context.Context) error {
+		asked++
+		return nil
+	}
+	proof, err := reloaded(t.Context(), ask, worker)
+	if err != nil || proof != "HAProxy's worker is process 9, was 8" || asked != 1 {
 		t.Errorf("%q, %v, asked %d times", proof, err, asked)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -31,7 +35,8 @@ func TestReloadWaitsForANewWorker(t *testing.T) {
 		t.Errorf("the same worker: %q", proof)
 	}
 	refused := errors.New("no such process")
-	if _, err := reloaded(t.Context(), func(context.Context) error { return refused }, worker); !errors.Is(err, refused) {
+	if _, err := reloaded(t.Context(), func(context.Context) error { return refused },
+		worker); !errors.Is(err, refused) {
 		t.Error(err)
 	}
 }

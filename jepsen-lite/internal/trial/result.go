@@ -94,7 +94,18 @@ type Result struct {
 }
 
 func newResult(c Config) *Result {
-	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, TLS: c.TLS, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoTime: c.NoTime, Directory: c.Out}
+	return &Result{
+		Seed:       c.Seed,
+		Target:     c.Target,
+		Through:    c.Through,
+		TLS:        c.TLS,
+		DecidedBy:  []string{"search"},
+		Nemeses:    map[string]Fired{},
+		BeyondRaft: map[string]string{},
+		LeftOut:    c.LeftOut,
+		NoTime:     c.NoTime,
+		Directory:  c.Out,
+	}
 }
 
 // leastWrites is the minimum average number of acknowledged writes per second in a trial. Each
@@ -229,14 +240,17 @@ func (r *Result) judge(c Config) {
 		}
 		r.Nemeses[s.Nemesis] = f
 		if s.NotHealed != "" {
-			summary := strings.TrimSuffix("The cluster did not recover from "+s.Nemesis+" at "+strings.Join(s.Victims, ", "), " at ")
+			summary := strings.TrimSuffix("The cluster did not recover from "+s.Nemesis+" at "+
+				strings.Join(s.Victims, ", "), " at ")
 			r.addFindingAt(s.to, summary, fmt.Sprintf("%s at %.1fs: %s", s.Nemesis, s.Began, s.NotHealed))
 		}
 	}
 	unproved := len(r.Doubts) > 0
 	if missing := len(c.Schedule.Faults) - len(r.faults); missing > 0 {
 		// A long run may fall behind its schedule. It still counts if each nemesis was used.
-		unproved = unproved || slices.ContainsFunc(c.Schedule.Faults, func(p nemesis.PlannedFault) bool { return r.Nemeses[p.Nemesis].Fired == 0 })
+		unproved = unproved || slices.ContainsFunc(c.Schedule.Faults, func(p nemesis.PlannedFault) bool {
+			return r.Nemeses[p.Nemesis].Fired == 0
+		})
 		r.Doubts = append(r.Doubts, fmt.Sprintf("%d faults of the schedule never began", missing))
 	}
 	vacuous := r.tooLittle(c)
@@ -271,18 +285,23 @@ func (r *Result) judge(c Config) {
 func (r *Result) tooLittle(c Config) (doubts []string) {
 	least := int(leastWrites * c.Time.Seconds())
 	if r.Writes < least {
-		doubts = append(doubts, fmt.Sprintf("only %d writes were acknowledged, fewer than %d prove too little", r.Writes, least))
+		doubts = append(doubts,
+			fmt.Sprintf("only %d writes were acknowledged, fewer than %d prove too little", r.Writes, least))
 	}
 	for shard := range wire.Shard(c.Shards) {
 		if n := r.written[shard]; n < least/c.Shards {
-			doubts = append(doubts, fmt.Sprintf("only %d writes were acknowledged in shard %d, fewer than %d prove too little", n, shard, least/c.Shards))
+			doubts = append(doubts, fmt.Sprintf(
+				"only %d writes were acknowledged in shard %d, fewer than %d prove too little",
+				n, shard, least/c.Shards))
 		}
 	}
 	if r.reads < least {
-		doubts = append(doubts, fmt.Sprintf("only %d linearizable reads were answered, fewer than %d prove too little", r.reads, least))
+		doubts = append(doubts,
+			fmt.Sprintf("only %d linearizable reads were answered, fewer than %d prove too little", r.reads, least))
 	}
 	if r.Set.Changes < least {
-		doubts = append(doubts, fmt.Sprintf("the watchers of the set saw only %d changes, fewer than %d prove too little", r.Set.Changes, least))
+		doubts = append(doubts, fmt.Sprintf(
+			"the watchers of the set saw only %d changes, fewer than %d prove too little", r.Set.Changes, least))
 	}
 	if missing := r.Applications.Missing(); len(missing) > 0 {
 		doubts = append(doubts, fmt.Sprintf("the applications prove too little: these never occurred: %q", missing))

@@ -43,7 +43,8 @@ func (r *Result) headline() string {
 	if r.Verdict == Verdict(r.Report.Verdict) && len(r.Findings) == 0 {
 		return ""
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Verdict, strings.Join(append(append([]string(nil), r.Findings...), r.Doubts...), "; ")), ": ")
+	return strings.TrimSuffix(fmt.Sprintf("%s: %s",
+		r.Verdict, strings.Join(append(append([]string(nil), r.Findings...), r.Doubts...), "; ")), ": ")
 }
 
 // details returns the parts of the report that the history does not contain: the parameters of the
@@ -68,7 +69,9 @@ func (r *Result) details() string {
 	if len(r.Outages) == 0 {
 		return text.String()
 	}
-	text.WriteString("\nTime without service, for each fault the longest from its injection, or a later write, to its shard's next acknowledged write. A fault at a node hits its replicas of all shards; \"at\" says what the node was in the fault's shard, and it may have led others too:\n\n")
+	text.WriteString("\nTime without service, for each fault the longest from its injection, or a later write, " +
+		"to its shard's next acknowledged write. A fault at a node hits its replicas of all shards; " +
+		"\"at\" says what the node was in the fault's shard, and it may have led others too:\n\n")
 	if err := WriteOutages(&text, r.Outages); err != nil {
 		panic(err) // a strings.Builder returns no errors
 	}

@@ -68,8 +68,13 @@ func (s *service) longest(from, to int64, shards ...wire.Shard) Gap {
 		}
 		for i := 1; i < len(at); i++ {
 			begin := max(at[i-1], from)
-			gap := Gap{Seconds: time.Duration(at[i] - begin).Seconds(), Shard: shard, At: time.Duration(begin - s.from).Seconds()}
-			if at[i] >= from && at[i-1] <= to && cmp.Or(cmp.Compare(gap.Seconds, worst.Seconds), cmp.Compare(worst.Shard, shard)) > 0 {
+			gap := Gap{
+				Seconds: time.Duration(at[i] - begin).Seconds(),
+				Shard:   shard,
+				At:      time.Duration(begin - s.from).Seconds(),
+			}
+			if at[i] >= from && at[i-1] <= to &&
+				cmp.Or(cmp.Compare(gap.Seconds, worst.Seconds), cmp.Compare(worst.Shard, shard)) > 0 {
 				worst = gap
 			}
 		}

@@ -85,7 +85,12 @@ func leaders(operations []lin.Operation) []lin.Annotation {
 	}
 	var changes []lin.Annotation
 	for t, o := range first {
-		changes = append(changes, lin.Annotation{Kind: "leader", Text: fmt.Sprintf("%s in term %d", o.Node, t.term), Node: fmt.Sprintf("shard %d", t.shard), Start: o.Return})
+		changes = append(changes, lin.Annotation{
+			Kind:  "leader",
+			Text:  fmt.Sprintf("%s in term %d", o.Node, t.term),
+			Node:  fmt.Sprintf("shard %d", t.shard),
+			Start: o.Return,
+		})
 	}
 	slices.SortFunc(changes, func(a, b lin.Annotation) int {
 		return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.Node, b.Node))
@@ -100,7 +105,9 @@ const reloadTimeout = 10 * time.Second
 
 // reloaded requests a new worker from HAProxy's master until a new one serves. The proof is the
 // process id of the worker that replies.
-func reloaded(ctx context.Context, ask func(context.Context) error, worker func(context.Context) (string, error)) (string, error) {
+func reloaded(
+	ctx context.Context, ask func(context.Context) error, worker func(context.Context) (string, error),
+) (string, error) {
 	before, err := worker(ctx)
 	if err != nil {
 		return "", err

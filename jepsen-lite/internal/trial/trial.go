@@ -44,7 +44,8 @@ func runOn(ctx context.Context, c Config, p system) (*Result, error) {
 	closeSystem := func() error {
 		return c.limits.await(phase.cleanup, func(context.Context) error { return p.close(phase.cluster) })
 	}
-	c.Say("starting %d nodes with %d shards%s", c.Nodes, c.Shards, map[bool]string{true: ", HAProxy and a router"}[c.Through == ThroughHAProxy])
+	c.Say("starting %d nodes with %d shards%s",
+		c.Nodes, c.Shards, map[bool]string{true: ", HAProxy and a router"}[c.Through == ThroughHAProxy])
 	if err := c.limits.awaitRecovery(phase.cluster, p.start); err != nil {
 		err = errors.Join(err, closeSystem())
 		return nil, fmt.Errorf("the cluster does not start: %w\n%s", err, p.logTails(5))
@@ -78,8 +79,11 @@ func runOn(ctx context.Context, c Config, p system) (*Result, error) {
 
 // inspect waits for the clients, repairs the cluster and reads its final state. recovered says
 // whether all keys were read.
-func (r *Result) inspect(ctx context.Context, c Config, p system, clients *clients) (states []replicaState, recovered bool) {
-	c.Say("%6.1fs stopping the clients, repairing, and reading everything at %d endpoints", seconds(r.to), len(p.everyEndpoint()))
+func (r *Result) inspect(
+	ctx context.Context, c Config, p system, clients *clients,
+) (states []replicaState, recovered bool) {
+	c.Say("%6.1fs stopping the clients, repairing, and reading everything at %d endpoints",
+		seconds(r.to), len(p.everyEndpoint()))
 	if r.succeeded(ctx, "the work of the clients", clients.wait(ctx)) {
 		r.Applications = clients.report
 		recovered = r.succeeded(ctx, "the recovery", c.limits.awaitRecovery(ctx, p.repair)) &&
@@ -99,7 +103,9 @@ func (r *Result) inspect(ctx context.Context, c Config, p system, clients *clien
 }
 
 // checkFinalState checks the lists, and returns the order in which the shards executed all writes.
-func (r *Result) checkFinalState(ctx context.Context, p system, states []replicaState, h lin.History, lists []string) order {
+func (r *Result) checkFinalState(
+	ctx context.Context, p system, states []replicaState, h lin.History, lists []string,
+) order {
 	var known order
 	err := cluster.Await(ctx, func() error {
 		known = p.order(states)
@@ -122,7 +128,8 @@ func (r *Result) checkSet(ctx context.Context, c Config, set *workload.Set) erro
 	})
 	if err == nil {
 		r.Set = n
-		c.Say("the set: %d adds and %d deletes acknowledged; %d watchers saw %d changes and %d gaps", n.Adds, n.Deletes, n.Watchers, n.Changes, n.Gaps)
+		c.Say("the set: %d adds and %d deletes acknowledged; %d watchers saw %d changes and %d gaps",
+			n.Adds, n.Deletes, n.Watchers, n.Changes, n.Gaps)
 	}
 	return err
 }
@@ -133,7 +140,9 @@ const progressEvery = 10 * time.Second
 // runWorkloadAndFaults runs the clients and injects the faults of the schedule. It ends after the
 // planned time, or after the last fault if that is later. until is the time at which the clients
 // were told to stop.
-func runWorkloadAndFaults(ctx context.Context, c Config, p system, clients *clients, rec *Recorder) (all []InjectedFault, until int64) {
+func runWorkloadAndFaults(
+	ctx context.Context, c Config, p system, clients *clients, rec *Recorder,
+) (all []InjectedFault, until int64) {
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	worked := make(chan struct{})
@@ -160,7 +169,8 @@ func runWorkloadAndFaults(ctx context.Context, c Config, p system, clients *clie
 			over = true
 		case <-tell.C:
 			outcomes := rec.counts()
-			c.Say("%6.1fs of %s: %d applied, %d not applied, %d unknown or under way; %d writes acknowledged", seconds(rec.Now()), c.Time,
+			c.Say("%6.1fs of %s: %d applied, %d not applied, %d unknown or under way; %d writes acknowledged",
+				seconds(rec.Now()), c.Time,
 				outcomes[lin.Applied], outcomes[lin.NotApplied], outcomes[lin.Unknown], clients.written.Load())
 		}
 	}
@@ -212,7 +222,8 @@ func CheckSocketPath(out string) error {
 	const most, needed = 107, len("/" + dataDirectory + "/haproxy/admin.sock.1234567.tmp")
 	path, err := filepath.Abs(out)
 	if err == nil && len(path)+needed > most {
-		err = errors.New("the path of the directory is too long for HAProxy's socket in it: name a shorter one with --out")
+		err = errors.New(
+			"the path of the directory is too long for HAProxy's socket in it: name a shorter one with --out")
 	}
 	return err
 }

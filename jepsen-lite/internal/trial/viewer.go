@@ -15,10 +15,18 @@ import (
 
 // viewer returns the input for the trace viewer. It must be called after the verdict is set.
 func (r *Result) viewer(c Config, h lin.History) *traceviewer.Run {
-	run := &traceviewer.Run{Title: fmt.Sprintf("jepsen-lite, seed %d, %s", r.Seed, r.Target), Verdict: string(r.Verdict),
-		End: max(r.to, lastReturn(h.Operations)), Nodes: cluster.Names(c.Nodes), Operations: h.Operations,
-		Periods: append(leaderPeriods(h.Operations), r.periods...),
-		Notes:   []string{"jepsen-lite sees no messages between nodes. It sees a leader from the first to the last write that it acknowledges."}}
+	run := &traceviewer.Run{
+		Title:      fmt.Sprintf("jepsen-lite, seed %d, %s", r.Seed, r.Target),
+		Verdict:    string(r.Verdict),
+		End:        max(r.to, lastReturn(h.Operations)),
+		Nodes:      cluster.Names(c.Nodes),
+		Operations: h.Operations,
+		Periods:    append(leaderPeriods(h.Operations), r.periods...),
+		Notes: []string{
+			"jepsen-lite sees no messages between nodes. It sees a leader from the first to the last write that " +
+				"it acknowledges.",
+		},
+	}
 	for i := range h.Operations {
 		if node := h.Operations[i].Node; node != "" && !slices.Contains(run.Nodes, node) {
 			run.Nodes = append(run.Nodes, node) // it joined later
@@ -28,7 +36,8 @@ func (r *Result) viewer(c Config, h lin.History) *traceviewer.Run {
 		run.Warning = strings.Join(r.Doubts, "; ")
 	}
 	if len(r.BeyondRaft) > 0 {
-		run.Warning = "Failures are normal in this run. Raft does not tolerate its faults " + strings.Join(slices.Sorted(maps.Keys(r.BeyondRaft)), ", ") + ". " + run.Warning
+		run.Warning = "Failures are normal in this run. Raft does not tolerate its faults " +
+			strings.Join(slices.Sorted(maps.Keys(r.BeyondRaft)), ", ") + ". " + run.Warning
 	}
 	run.Failures = traceviewer.Violations(&r.Report, run.End)
 	for _, finding := range r.Findings {
@@ -60,7 +69,10 @@ func leaderPeriods(operations []lin.Operation) []traceviewer.Period {
 		if o.Receipt == nil || !acknowledgedWrite(o) {
 			continue
 		}
-		t := term{traceviewer.Subject{State: traceviewer.Leader, Node: o.Node, Shard: wire.Shard(o.Receipt.Shard)}, o.Receipt.Term}
+		t := term{
+			traceviewer.Subject{State: traceviewer.Leader, Node: o.Node, Shard: wire.Shard(o.Receipt.Shard)},
+			o.Receipt.Term,
+		}
 		p, known := periods[t]
 		if !known {
 			p = traceviewer.Period{Subject: t.leader, Term: t.number, From: o.Return}
@@ -68,5 +80,7 @@ func leaderPeriods(operations []lin.Operation) []traceviewer.Period {
 		p.From, p.To = min(p.From, o.Return), max(p.To, o.Return)
 		periods[t] = p
 	}
-	return slices.SortedFunc(maps.Values(periods), func(a, b traceviewer.Period) int { return cmp.Compare(a.From, b.From) })
+	return slices.SortedFunc(maps.Values(periods), func(a, b traceviewer.Period) int {
+		return cmp.Compare(a.From, b.From)
+	})
 }

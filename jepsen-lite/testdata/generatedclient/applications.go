@@ -13,23 +13,41 @@ import (
 func (d *driver) applications() {
 	long := strings.Repeat("k", 1025)
 	d.increment("count:a", kvorum.IncrementKeyParams{}, want{status: 200}, "1")
-	d.increment("count:a", kvorum.IncrementKeyParams{By: to(int64(-4)), IdempotencyKey: to("count")}, want{status: 200}, "-3")
-	d.increment("count:a", kvorum.IncrementKeyParams{By: to(int64(5)), IdempotencyKey: to("count")}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused}, "")
-	d.increment("count:a", kvorum.IncrementKeyParams{IfMatch: to(`"999999"`)}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed}, "")
+	d.increment("count:a", kvorum.IncrementKeyParams{By: to(int64(-4)), IdempotencyKey: to("count")},
+		want{status: 200}, "-3")
+	d.increment("count:a", kvorum.IncrementKeyParams{By: to(int64(5)), IdempotencyKey: to("count")}, want{
+		status: 422,
+		code:   kvorum.ProblemCodeIdempotencyKeyReused,
+	}, "")
+	d.increment("count:a", kvorum.IncrementKeyParams{IfMatch: to(`"999999"`)}, want{
+		status: 412,
+		code:   kvorum.ProblemCodePreconditionFailed,
+	}, "")
 	d.increment(long, kvorum.IncrementKeyParams{}, want{status: 414, code: kvorum.ProblemCodeKeyTooLong}, "")
 	d.put("word:a", "seven", kvorum.PutKeyParams{}, want{status: 201})
 	d.increment("word:a", kvorum.IncrementKeyParams{}, want{status: 409, code: kvorum.ProblemCodeNotANumber}, "")
 
 	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IdempotencyKey: to("expire")}, want{status: 200})
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("2h"), IdempotencyKey: to("expire")}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IfMatch: to(`"999999"`)}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
+	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("2h"), IdempotencyKey: to("expire")}, want{
+		status: 422,
+		code:   kvorum.ProblemCodeIdempotencyKeyReused,
+	})
+	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IfMatch: to(`"999999"`)}, want{
+		status: 412,
+		code:   kvorum.ProblemCodePreconditionFailed,
+	})
 	d.expire("none:a", kvorum.SetExpiryParams{Ttl: to("1h")}, want{status: 404, code: kvorum.ProblemCodeNotFound})
 	d.expire(long, kvorum.SetExpiryParams{Ttl: to("1h")}, want{status: 414, code: kvorum.ProblemCodeKeyTooLong})
 
 	d.transactions()
 	d.watch()
 	r, err := d.c.DeletePrefixWithResponse(d.ctx, &kvorum.DeletePrefixParams{Prefix: "txn:"})
-	d.got("deletePrefix", r, err, want{status: 200, check: func() error { return equal("the reply", *r.JSON200, kvorum.PrefixDeleted{Deleted: 2, Complete: true}) }})
+	d.got("deletePrefix", r, err, want{
+		status: 200,
+		check: func() error {
+			return equal("the reply", *r.JSON200, kvorum.PrefixDeleted{Deleted: 2, Complete: true})
+		},
+	})
 	r, err = d.c.DeletePrefixWithResponse(d.ctx, &kvorum.DeletePrefixParams{Prefix: long})
 	d.got("deletePrefix", r, err, want{status: 414, code: kvorum.ProblemCodeKeyTooLong})
 }
@@ -70,8 +88,13 @@ func (d *driver) transactions() {
 	}
 	d.transact(first, "txn", want{status: 200})
 	d.transact(first, "", want{status: 200})
-	d.transact(kvorum.TransactionRequest{Then: first.Then}, "txn", want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
-	d.transact(kvorum.TransactionRequest{Then: to([]kvorum.BatchOperation{put("txn:b", "3"), {Op: kvorum.Increment, Key: to("word:a")}})}, "", want{status: 409, code: kvorum.ProblemCodeNotANumber})
+	d.transact(kvorum.TransactionRequest{Then: first.Then}, "txn", want{
+		status: 422,
+		code:   kvorum.ProblemCodeIdempotencyKeyReused,
+	})
+	d.transact(kvorum.TransactionRequest{
+		Then: to([]kvorum.BatchOperation{put("txn:b", "3"), {Op: kvorum.Increment, Key: to("word:a")}}),
+	}, "", want{status: 409, code: kvorum.ProblemCodeNotANumber})
 	many := make([]kvorum.BatchOperation, 129)
 	for i := range many {
 		many[i] = put(fmt.Sprint("txn:", i), "")

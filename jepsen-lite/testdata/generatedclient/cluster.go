@@ -22,11 +22,16 @@ func (d *driver) operations() {
 		return equal("the repeat's ETag", r.Headers201.ETag, etag)
 	}})
 	d.put("once:a", "other", once, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
-	d.delete("once:a", kvorum.DeleteKeyParams{IdempotencyKey: once.IdempotencyKey}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
+	d.delete("once:a", kvorum.DeleteKeyParams{IdempotencyKey: once.IdempotencyKey}, want{
+		status: 422,
+		code:   kvorum.ProblemCodeIdempotencyKeyReused,
+	})
 	o, err := d.c.GetOperationWithResponse(d.ctx, "generated-once", &kvorum.GetOperationParams{})
 	d.got("getOperation", o, err, want{status: 200, check: func() error {
-		have := fmt.Sprint(o.JSON200.IdempotencyKey, o.JSON200.Outcome, o.JSON200.Status, o.JSON200.Revision, o.JSON200.Shard, o.JSON200.Slot)
-		return errors.Join(strict(o.Body, new(kvorum.Operation)), equal("the operation", have, fmt.Sprint("generated-once", kvorum.OutcomeApplied, 201, revision(etag), 1, int('a'))))
+		have := fmt.Sprint(o.JSON200.IdempotencyKey, o.JSON200.Outcome, o.JSON200.Status, o.JSON200.Revision,
+			o.JSON200.Shard, o.JSON200.Slot)
+		return errors.Join(strict(o.Body, new(kvorum.Operation)), equal("the operation", have,
+			fmt.Sprint("generated-once", kvorum.OutcomeApplied, 201, revision(etag), 1, int('a'))))
 	}})
 	h, err := d.c.HeadOperationWithResponse(d.ctx, "generated-once")
 	d.got("headOperation", h, err, want{status: 200})
@@ -38,7 +43,11 @@ func (d *driver) operations() {
 	o, err = d.c.GetOperationWithResponse(d.ctx, "generated-once", &kvorum.GetOperationParams{Slot: to(999)})
 	d.got("getOperation", o, err, want{status: 400, code: kvorum.ProblemCodeInvalidRequest})
 	o, err = d.c.GetOperationWithResponse(d.ctx, "never-used", &kvorum.GetOperationParams{})
-	d.got("getOperation", o, err, want{status: 404, code: kvorum.ProblemCodeNoSuchOperation, outcome: kvorum.OutcomeUnknown})
+	d.got("getOperation", o, err, want{
+		status:  404,
+		code:    kvorum.ProblemCodeNoSuchOperation,
+		outcome: kvorum.OutcomeUnknown,
+	})
 	h, err = d.c.HeadOperationWithResponse(d.ctx, "never-used")
 	d.got("headOperation", h, err, want{status: 404, outcome: kvorum.OutcomeUnknown})
 }
@@ -48,7 +57,9 @@ func (d *driver) operations() {
 func (d *driver) cluster() {
 	t, err := d.c.GetTableWithResponse(d.ctx, &kvorum.GetTableParams{})
 	d.got("getTable", t, err, want{status: 200, check: func() error {
-		return errors.Join(strict(t.Body, new(kvorum.Table)), equal("the table", []int{t.JSON200.ShardCount, len(t.JSON200.Slots), len(t.JSON200.Shards)}, []int{3, 256, 3}))
+		return errors.Join(strict(t.Body, new(kvorum.Table)), equal("the table", []int{
+			t.JSON200.ShardCount, len(t.JSON200.Slots), len(t.JSON200.Shards),
+		}, []int{3, 256, 3}))
 	}})
 	var leader, other string
 	s, err := d.c.GetClusterWithResponse(d.ctx, &kvorum.GetClusterParams{})
@@ -72,10 +83,12 @@ func (d *driver) cluster() {
 		return strict(s.Body, new(kvorum.ClusterStatus))
 	}})
 	hand := func(shard int, to *string, w want) {
-		r, err := d.c.TransferLeaderWithResponse(d.ctx, shard, &kvorum.TransferLeaderParams{}, kvorum.TransferRequest{To: to})
+		r, err := d.c.TransferLeaderWithResponse(d.ctx, shard, &kvorum.TransferLeaderParams{},
+			kvorum.TransferRequest{To: to})
 		if w.status == 200 {
 			w.check = func() error {
-				return errors.Join(strict(r.Body, new(kvorum.TransferReply)), equal("who leads", *r.JSON200, kvorum.TransferReply{Shard: shard, From: leader, Leader: *to}))
+				return errors.Join(strict(r.Body, new(kvorum.TransferReply)),
+					equal("who leads", *r.JSON200, kvorum.TransferReply{Shard: shard, From: leader, Leader: *to}))
 			}
 		}
 		d.got("transferLeader", r, err, w)
@@ -83,11 +96,13 @@ func (d *driver) cluster() {
 	hand(1, &other, want{status: 200})
 	hand(7, nil, want{status: 404, code: kvorum.ProblemCodeNoSuchShard})
 	hand(1, to("nobody"), want{status: 409, code: kvorum.ProblemCodeConflict})
-	r, err := d.c.TransferLeaderWithBodyWithResponse(d.ctx, 1, &kvorum.TransferLeaderParams{}, "application/json", strings.NewReader(`{"to":`))
+	r, err := d.c.TransferLeaderWithBodyWithResponse(d.ctx, 1, &kvorum.TransferLeaderParams{}, "application/json",
+		strings.NewReader(`{"to":`))
 	d.got("transferLeader", r, err, want{status: 400, code: kvorum.ProblemCodeInvalidRequest})
 	n, err := d.c.TakeSnapshotWithResponse(d.ctx, 1, &kvorum.TakeSnapshotParams{})
 	d.got("takeSnapshot", n, err, want{status: 200, check: func() error {
-		return errors.Join(strict(n.Body, new(kvorum.SnapshotReply)), equal("the number of snapshots", len(n.JSON200.Replicas), 3))
+		return errors.Join(strict(n.Body, new(kvorum.SnapshotReply)),
+			equal("the number of snapshots", len(n.JSON200.Replicas), 3))
 	}})
 	n, err = d.c.TakeSnapshotWithResponse(d.ctx, 7, &kvorum.TakeSnapshotParams{})
 	d.got("takeSnapshot", n, err, want{status: 404, code: kvorum.ProblemCodeNoSuchShard})
@@ -99,7 +114,8 @@ func (d *driver) cluster() {
 
 // settings changes one setting, and asks for changes that are refused.
 func (d *driver) settings() {
-	r, err := d.c.ChangeSettingsWithResponse(d.ctx, &kvorum.ChangeSettingsParams{}, kvorum.Settings{AutoSplit: to(false)})
+	r, err := d.c.ChangeSettingsWithResponse(d.ctx, &kvorum.ChangeSettingsParams{},
+		kvorum.Settings{AutoSplit: to(false)})
 	d.got("changeSettings", r, err, want{status: 200, check: func() error {
 		return errors.Join(strict(r.Body, new(kvorum.Settings)), equal("auto_split", r.JSON200.AutoSplit, to(false)))
 	}})
@@ -107,7 +123,8 @@ func (d *driver) settings() {
 		"nowhere":                    {status: 409, code: kvorum.ProblemCodeConflict},
 		strings.Repeat("z", 128<<10): {status: 413, code: kvorum.ProblemCodeValueTooLarge},
 	} {
-		r, err := d.c.ChangeSettingsWithResponse(d.ctx, &kvorum.ChangeSettingsParams{}, kvorum.Settings{LeaderZone: &zone})
+		r, err := d.c.ChangeSettingsWithResponse(d.ctx, &kvorum.ChangeSettingsParams{},
+			kvorum.Settings{LeaderZone: &zone})
 		d.got("changeSettings", r, err, w)
 	}
 }
@@ -126,7 +143,10 @@ func (d *driver) health() {
 	ready, err := d.c.ReadyWithResponse(d.ctx)
 	d.got("ready", ready, err, want{status: 200, check: named(ready.GetBody(), kvorum.HealthStatusReady)})
 	replicated, err := d.c.ReplicatedWithResponse(d.ctx)
-	d.got("replicated", replicated, err, want{status: 200, check: named(replicated.GetBody(), kvorum.HealthStatusReplicated)})
+	d.got("replicated", replicated, err, want{
+		status: 200,
+		check:  named(replicated.GetBody(), kvorum.HealthStatusReplicated),
+	})
 	leads, err := d.c.LeaderWithResponse(d.ctx, &kvorum.LeaderParams{})
 	w := want{status: 200, check: named(leads.GetBody(), kvorum.HealthStatusLeader)}
 	if err == nil && leads.StatusCode() != 200 {
@@ -142,11 +162,17 @@ func (d *driver) health() {
 	hw, err := d.c.HeadLeaderWithResponse(d.ctx, &kvorum.HeadLeaderParams{})
 	d.got("headLeader", hw, err, want{status: w.status})
 	o, err := d.c.OpenapiWithResponse(d.ctx)
-	d.got("openapi", o, err, want{status: 200, check: func() error { return equal("its beginning", bytes.HasPrefix(o.Body, []byte("openapi: 3.")), true) }})
+	d.got("openapi", o, err, want{
+		status: 200,
+		check:  func() error { return equal("its beginning", bytes.HasPrefix(o.Body, []byte("openapi: 3.")), true) },
+	})
 	ho, err := d.c.HeadOpenapiWithResponse(d.ctx)
 	d.got("headOpenapi", ho, err, want{status: 200})
 	m, err := d.c.MetricsWithResponse(d.ctx)
-	d.got("metrics", m, err, want{status: 200, check: func() error { return equal("a metric", bytes.Contains(m.Body, []byte("\nkvorum_")), true) }})
+	d.got("metrics", m, err, want{
+		status: 200,
+		check:  func() error { return equal("a metric", bytes.Contains(m.Body, []byte("\nkvorum_")), true) },
+	})
 	hm, err := d.c.HeadMetricsWithResponse(d.ctx)
 	d.got("headMetrics", hm, err, want{status: 200})
 }
@@ -163,7 +189,8 @@ func ofUnreachableShards(r reply) kvorum.ProblemCode {
 // noQuorum uses shard 1, whose leader has just lost its followers. The outcome of the first write
 // is unknown. Later writes are refused, because the leader has stepped down.
 func (d *driver) noQuorum() {
-	first, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "lost:a", &kvorum.PutKeyParams{}, octets, strings.NewReader("v"))
+	first, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "lost:a", &kvorum.PutKeyParams{}, octets,
+		strings.NewReader("v"))
 	w := want{status: 504, code: kvorum.ProblemCodeOutcomeUnknown, outcome: kvorum.OutcomeUnknown}
 	if err == nil && first.StatusCode() == 503 { // too late: the test tries again
 		w = want{status: 503, code: kvorum.ProblemCodeNoLeader}

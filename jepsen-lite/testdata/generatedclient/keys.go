@@ -51,24 +51,43 @@ func (d *driver) delete(key string, p kvorum.DeleteKeyParams, w want) {
 func (d *driver) values() {
 	for _, key := range []string{"one:a", "one:b", "one:c"} {
 		created := d.put(key, "first", kvorum.PutKeyParams{IfNoneMatch: to("*")}, want{status: 201})
-		d.put(key, "again", kvorum.PutKeyParams{IfNoneMatch: to("*")}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
+		d.put(key, "again", kvorum.PutKeyParams{IfNoneMatch: to("*")}, want{
+			status: 412,
+			code:   kvorum.ProblemCodePreconditionFailed,
+		})
 		d.get(key, kvorum.GetKeyParams{}, want{status: 200}, "first", created)
 		replaced := d.put(key, "second", kvorum.PutKeyParams{}, want{status: 200})
-		d.put(key, "stale", kvorum.PutKeyParams{IfMatch: &created}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
+		d.put(key, "stale", kvorum.PutKeyParams{IfMatch: &created}, want{
+			status: 412,
+			code:   kvorum.ProblemCodePreconditionFailed,
+		})
 		d.put(key, "third", kvorum.PutKeyParams{IfMatch: &replaced}, want{status: 200})
 		updated := d.put(key, "fourth", kvorum.PutKeyParams{IfMatch: to("*")}, want{status: 200})
-		d.same("putKey", strconv.Itoa(revision(updated)), strconv.Itoa(revision(created)+3)) // the revision counts writes
-		d.get(key, kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyLinearizable)}, want{status: 200}, "fourth", updated)
+		// the revision counts writes
+		d.same("putKey", strconv.Itoa(revision(updated)), strconv.Itoa(revision(created)+3))
+		d.get(key, kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyLinearizable)}, want{status: 200},
+			"fourth", updated)
 		d.get(key, kvorum.GetKeyParams{IfMatch: &updated}, want{status: 200}, "fourth", updated)
 		d.get(key, kvorum.GetKeyParams{IfNoneMatch: &updated}, want{status: 304}, "", "")
-		d.get(key, kvorum.GetKeyParams{IfMatch: &created}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed, outcome: kvorum.OutcomeApplied}, "", "")
+		d.get(key, kvorum.GetKeyParams{IfMatch: &created}, want{
+			status:  412,
+			code:    kvorum.ProblemCodePreconditionFailed,
+			outcome: kvorum.OutcomeApplied,
+		}, "", "")
 		d.head(key, kvorum.HeadKeyParams{}, want{status: 200})
 		d.head(key, kvorum.HeadKeyParams{IfNoneMatch: &updated}, want{status: 304})
 		d.head(key, kvorum.HeadKeyParams{IfMatch: &created}, want{status: 412, outcome: kvorum.OutcomeApplied})
-		d.delete(key, kvorum.DeleteKeyParams{IfMatch: &created}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
+		d.delete(key, kvorum.DeleteKeyParams{IfMatch: &created}, want{
+			status: 412,
+			code:   kvorum.ProblemCodePreconditionFailed,
+		})
 		d.delete(key, kvorum.DeleteKeyParams{IfMatch: &updated}, want{status: 204})
 		d.delete(key, kvorum.DeleteKeyParams{}, want{status: 404, code: kvorum.ProblemCodeNotFound})
-		d.get(key, kvorum.GetKeyParams{}, want{status: 404, code: kvorum.ProblemCodeNotFound, outcome: kvorum.OutcomeApplied}, "", "")
+		d.get(key, kvorum.GetKeyParams{}, want{
+			status:  404,
+			code:    kvorum.ProblemCodeNotFound,
+			outcome: kvorum.OutcomeApplied,
+		}, "", "")
 		d.head(key, kvorum.HeadKeyParams{}, want{status: 404, outcome: kvorum.OutcomeApplied})
 	}
 	for i, key := range oddKeys {
@@ -82,8 +101,12 @@ func (d *driver) values() {
 // weakReads checks that bounded and stale reads are accepted. A bound of 1 ns makes a read see the
 // write before it.
 func (d *driver) weakReads() {
-	r, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "weak:a", &kvorum.PutKeyParams{XRequestId: to("generated-1")}, octets, strings.NewReader("mine"))
-	d.got("putKey", r, err, want{status: 201, check: func() error { return equal("the request id", r.Headers201.XRequestId, "generated-1") }})
+	r, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "weak:a", &kvorum.PutKeyParams{XRequestId: to("generated-1")},
+		octets, strings.NewReader("mine"))
+	d.got("putKey", r, err, want{
+		status: 201,
+		check:  func() error { return equal("the request id", r.Headers201.XRequestId, "generated-1") },
+	})
 	if err != nil || r.Headers201 == nil {
 		return
 	}
@@ -101,7 +124,8 @@ func (d *driver) refusals() {
 	d.put("r:a", "v", kvorum.PutKeyParams{IfMatch: malformed}, want{status: 400, code: bad})
 	d.put("r:a", large, kvorum.PutKeyParams{}, want{status: 413, code: kvorum.ProblemCodeValueTooLarge})
 	d.put(long, "v", kvorum.PutKeyParams{}, want{status: 414, code: tooLong})
-	d.get("r:a", kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistency("eventual"))}, want{status: 400, code: bad}, "", "")
+	d.get("r:a", kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistency("eventual"))},
+		want{status: 400, code: bad}, "", "")
 	d.get(long, kvorum.GetKeyParams{}, want{status: 414, code: tooLong}, "", "")
 	d.head("r:a", kvorum.HeadKeyParams{Consistency: to(kvorum.HeadKeyParamsConsistency("eventual"))}, want{status: 400})
 	d.head(long, kvorum.HeadKeyParams{}, want{status: 414})

@@ -123,7 +123,12 @@ func (w want) header(fields reflect.Value) error {
 		return fmt.Errorf("outcome %q, want %q", outcome, w.outcome)
 	}
 	sent := fields.FieldByName("HTTPResponse").Interface().(*http.Response).Header
-	names := map[string]string{"XRequestId": "X-Request-Id", "ETag": "ETag", "RetryAfter": "Retry-After", "ContentLength": "Content-Length"}
+	names := map[string]string{
+		"XRequestId":    "X-Request-Id",
+		"ETag":          "ETag",
+		"RetryAfter":    "Retry-After",
+		"ContentLength": "Content-Length",
+	}
 	for i := range typed.NumField() {
 		name := typed.Type().Field(i).Name
 		if names[name] == "" {
@@ -152,7 +157,8 @@ func (w want) problem(fields reflect.Value, body []byte) error {
 	if err := strict(body, new(kvorum.Problem)); err != nil {
 		return err
 	}
-	if p.Code != w.code || p.Outcome != w.outcome || p.Status != w.status || p.Title == "" || !strings.HasPrefix(p.Type, "urn:kvorum:problem:") || p.Detail == nil || p.RequestId == nil {
+	if p.Code != w.code || p.Outcome != w.outcome || p.Status != w.status || p.Title == "" ||
+		!strings.HasPrefix(p.Type, "urn:kvorum:problem:") || p.Detail == nil || p.RequestId == nil {
 		return fmt.Errorf("problem %s, want code %s, outcome %s, status %d", body, w.code, w.outcome, w.status)
 	}
 	return nil

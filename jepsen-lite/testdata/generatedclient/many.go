@@ -82,10 +82,13 @@ func (d *driver) many() {
 			have.WriteString(", ")
 		}
 	}
-	expect := "0:201 applied, 1:201 applied, 2:201 applied, 3:201 applied, 4:201 applied, 5:201 applied, 6:200 applied 1, 7:412 not-applied precondition-failed, " +
-		"8:412 not-applied precondition-failed, 9:412 not-applied precondition-failed, 10:400 not-applied invalid-request"
+	expect := "0:201 applied, 1:201 applied, 2:201 applied, 3:201 applied, 4:201 applied, 5:201 applied, " +
+		"6:200 applied 1, 7:412 not-applied precondition-failed, " +
+		"8:412 not-applied precondition-failed, 9:412 not-applied precondition-failed, 10:400 not-applied " +
+		"invalid-request"
 	d.same("batch", have.String(), expect)
-	d.batch(strings.Repeat(lines(kvorum.BatchOperation{Op: kvorum.Get, Key: to("many:a")}), 10001), kvorum.BatchParams{}, want{status: 413, code: kvorum.ProblemCodeValueTooLarge})
+	d.batch(strings.Repeat(lines(kvorum.BatchOperation{Op: kvorum.Get, Key: to("many:a")}), 10001),
+		kvorum.BatchParams{}, want{status: 413, code: kvorum.ProblemCodeValueTooLarge})
 	d.list()
 }
 

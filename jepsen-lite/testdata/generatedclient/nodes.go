@@ -17,7 +17,8 @@ func (d *driver) nodes() {
 	split(0, want{status: 200})
 
 	drain := func(node string, cancel bool, w want) {
-		r, err := d.c.DrainNodeWithResponse(d.ctx, node, &kvorum.DrainNodeParams{}, kvorum.DrainRequest{Cancel: &cancel})
+		r, err := d.c.DrainNodeWithResponse(d.ctx, node, &kvorum.DrainNodeParams{},
+			kvorum.DrainRequest{Cancel: &cancel})
 		d.got("drainNode", r, err, w)
 	}
 	remove := func(node string, w want) {

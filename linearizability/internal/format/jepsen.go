@@ -71,7 +71,9 @@ func (s *jepsenEvents) checkProcess(e JepsenEvent) error {
 	case s.named:
 		return fmt.Errorf("an event without :process: it has %s; all need it, or none", e.Members.Names())
 	case invokes && s.open:
-		return errors.New("operations without :process overlap: add :process, so that each completion can be matched with its :invoke")
+		return errors.New(
+			"operations without :process overlap: add :process, so that each completion can be matched " +
+				"with its :invoke")
 	case !invokes && !s.open:
 		return fmt.Errorf("%s without :process must follow its :invoke, which says when the operation began", e.Type)
 	}
@@ -124,7 +126,8 @@ func jepsenEvent(v any, last int64) (e JepsenEvent, err error) {
 	e.Process, err = strconv.Atoi(string(number))
 	switch {
 	case err != nil: // skipping this client's operations could make a faulty store look correct
-		return e, fmt.Errorf(":process %s is neither a client, which is a number up to %d, nor :nemesis", EDNShort(process), math.MaxInt)
+		return e, fmt.Errorf(":process %s is neither a client, which is a number up to %d, nor :nemesis",
+			EDNShort(process), math.MaxInt)
 	case e.Process < 0:
 		return e, fmt.Errorf("process %d is negative", e.Process)
 	}

@@ -93,7 +93,7 @@ func (r jsonReader) event() (EDNMap, error) {
 	for i, p := range m {
 		name := p.key.(string)
 		m[i].key = EDNAtom(":" + name)
-		if s, ok := p.value.(string); ok && (name == "type" || name == "f" || name == "process" && s == "nemesis") {
+		if s, ok := p.value.(string); ok && (name == "type" || name == "f" || (name == "process" && s == "nemesis")) {
 			m[i].value = EDNAtom(":" + s)
 		}
 		// The decoder replaces what is not Unicode, so values that differ could become equal.

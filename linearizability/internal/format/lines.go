@@ -47,7 +47,8 @@ func (l *LineReader) Next() ([]byte, error) {
 	}
 	l.number++
 	if errors.Is(err, bufio.ErrTooLong) {
-		err = fmt.Errorf("the line is too long: the limit is %d bytes (4 MiB); a listing can be written as several, with after and more", MaxLineBytes)
+		err = fmt.Errorf("the line is too long: the limit is %d bytes (4 MiB); a listing can be written as several, "+
+			"with after and more", MaxLineBytes)
 	}
 	return nil, l.Wrap(err)
 }
@@ -59,7 +60,11 @@ func (l *LineReader) Wrap(err error) error { return fmt.Errorf("line %d: %w", l.
 func CheckEncoding(in *bufio.Reader) error {
 	head, _ := in.Peek(len("\xfd7zXZ\x00")) // the next read returns the error again
 	for _, f := range []struct{ magic, command string }{
-		{"\x1f\x8b", "gzip -dc"}, {"\x28\xb5\x2f\xfd", "zstd -dc"}, {"\xfd7zXZ\x00", "xz -dc"}, {"BZh", "bzip2 -dc"}, {"PK\x03\x04", "unzip -p"},
+		{"\x1f\x8b", "gzip -dc"},
+		{"\x28\xb5\x2f\xfd", "zstd -dc"},
+		{"\xfd7zXZ\x00", "xz -dc"},
+		{"BZh", "bzip2 -dc"},
+		{"PK\x03\x04", "unzip -p"},
 	} {
 		if strings.HasPrefix(string(head), f.magic) {
 			return fmt.Errorf("the file is compressed: unpack it first, for example %s FILE | lincheck -", f.command)
@@ -67,7 +72,8 @@ func CheckEncoding(in *bufio.Reader) error {
 	}
 	for _, mark := range []string{"\xff\xfe", "\xfe\xff"} {
 		if strings.HasPrefix(string(head), mark) {
-			return errors.New("the file is in UTF-16: convert it first, for example iconv -f UTF-16 -t UTF-8 FILE | lincheck -")
+			return errors.New(
+				"the file is in UTF-16: convert it first, for example iconv -f UTF-16 -t UTF-8 FILE | lincheck -")
 		}
 	}
 	if strings.HasPrefix(string(head), byteOrderMark) {
@@ -85,7 +91,8 @@ func Explain(err error, text []byte) error {
 	case looksLikeEDN(text):
 		return errors.New("this looks like EDN, not JSON: lincheck reads it with --format edn")
 	case len(text) > 0 && text[0] == '[':
-		return errors.New("this is an array: write each operation as one object {...} on its own line, without [ ] and commas (EDN: --format edn)")
+		return errors.New("this is an array: write each operation as one object {...} on its own line, " +
+			"without [ ] and commas (EDN: --format edn)")
 	case errors.As(err, &kind):
 		return wrongType(kind)
 	case errors.As(err, &syntax) && strings.HasPrefix(syntax.Error(), "unexpected end"):
@@ -101,7 +108,7 @@ func looksLikeEDN(text []byte) bool {
 		return false
 	}
 	inner := bytes.TrimLeft(text, "([{ \t")
-	return strings.IndexByte("#;(", text[0]) >= 0 || len(inner) < len(text) && len(inner) > 0 && inner[0] == ':'
+	return strings.IndexByte("#;(", text[0]) >= 0 || (len(inner) < len(text) && len(inner) > 0 && inner[0] == ':')
 }
 
 // wrongType says which member has the wrong type, and which type it must have.

@@ -134,7 +134,8 @@ func (s Shape) suggest(name string) string {
 	if nearest != "" {
 		return fmt.Sprintf(": did you mean %q?", nearest)
 	}
-	return fmt.Sprintf(": possible are %s; names of your own must begin with %s", strings.ReplaceAll(string(s), " ", ", "), ownMembersPrefix)
+	return fmt.Sprintf(": possible are %s; names of your own must begin with %s",
+		strings.ReplaceAll(string(s), " ", ", "), ownMembersPrefix)
 }
 
 // distance is the Levenshtein distance: how many bytes must be inserted, removed or changed to turn

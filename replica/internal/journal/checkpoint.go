@@ -159,7 +159,7 @@ func (j *Journal) trim(s *stream, a Archive, between func()) error {
 		keep := s.keep
 		j.mu.Unlock()
 		switch {
-		case have.last == 0 || keep.has(have.first) && keep.has(have.last):
+		case have.last == 0 || (keep.has(have.first) && keep.has(have.last)):
 			return nil
 		case keep.has(have.first):
 			err = a.DeleteRange(keep.last+1, have.last)

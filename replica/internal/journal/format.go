@@ -120,7 +120,7 @@ func decodeRecords(b []byte, position uint64, each func(stream uint64, log span,
 			return errRecord
 		}
 		stream, log, count := number(b, 0), span{number(b, 1), number(b, 2)}, uint64(binary.BigEndian.Uint32(b[24:]))
-		if log != newSpan(log.first, log.last) || count > 0 && !log.has(log.last-count+1) {
+		if log != newSpan(log.first, log.last) || (count > 0 && !log.has(log.last-count+1)) {
 			return errRecord
 		}
 		for b, entries = b[recordHead:], entries[:0]; count > 0; count-- {
@@ -131,7 +131,9 @@ func decodeRecords(b []byte, position uint64, each func(stream uint64, log span,
 			if length > uint64(len(b)) {
 				return errRecord
 			}
-			entries = append(entries, location{log.last - count + 1, end - uint64(len(b)), uint32(length), checksum(b[:length])})
+			entries = append(entries, location{
+				log.last - count + 1, end - uint64(len(b)), uint32(length), checksum(b[:length]),
+			})
 			b = b[length:]
 		}
 		each(stream, log, entries)

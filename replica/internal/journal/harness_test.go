@@ -183,7 +183,11 @@ func (a *testArchive) GetLog(index uint64, out *raft.Log) error {
 
 func newEntries(first, term uint64, count, size int) (entries []*raft.Log) {
 	for i := range uint64(count) {
-		entries = append(entries, &raft.Log{Index: first + i, Term: term, Data: bytes.Repeat([]byte{byte(term) | 128}, size)})
+		entries = append(entries, &raft.Log{
+			Index: first + i,
+			Term:  term,
+			Data:  bytes.Repeat([]byte{byte(term) | 128}, size),
+		})
 	}
 	return entries
 }
@@ -196,7 +200,8 @@ func termsOf(t tester, log raft.LogStore) map[uint64]uint64 {
 	terms := map[uint64]uint64{}
 	for index := s.first; s.has(index); index++ {
 		var e raft.Log
-		if err := log.GetLog(index, &e); err != nil || e.Index != index || bytes.Count(e.Data, []byte{byte(e.Term) | 128}) != len(e.Data) {
+		err := log.GetLog(index, &e)
+		if err != nil || e.Index != index || bytes.Count(e.Data, []byte{byte(e.Term) | 128}) != len(e.Data) {
 			t.Fatalf("entry %d of %v is wrong (%v)", index, s, err)
 		}
 		terms[index] = e.Term

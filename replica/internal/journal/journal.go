@@ -32,9 +32,11 @@ type Journal struct {
 	queue   []*request
 	started bool
 	closed  bool
-	writing bool   // some goroutine currently has the role of the writer
-	urgent  int    // the number of goroutines waiting in beginWriting; they go first, so that ordinary writes cannot starve them
-	buffer  []byte // used only by the current writer
+	writing bool // some goroutine currently has the role of the writer
+	// the number of goroutines waiting in beginWriting; they go first, so that ordinary writes
+	// cannot starve them
+	urgent int
+	buffer []byte // used only by the current writer
 
 	last      frame    // the newest durable frame
 	head      uint64   // the position after that frame

@@ -185,7 +185,8 @@ func TestOldEntriesAreDeletedInPieces(t *testing.T) {
 			must(t, n.logs[0].DeleteRange(1, deleted))
 			n.faults = make([]fault, 100) // counts the writes
 			must(t, n.logs[0].Trim())
-			if pieces, first := 100-len(n.faults), n.archives[0].edge(slices.Min); pieces != want || first != deleted+1 {
+			pieces, first := 100-len(n.faults), n.archives[0].edge(slices.Min)
+			if pieces != want || first != deleted+1 {
 				t.Errorf("%d entries: %d pieces, want %d; the archive begins at %d", deleted, pieces, want, first)
 			}
 		}
@@ -220,7 +221,14 @@ func TestRealFileWithAndWithoutDirectIO(t *testing.T) {
 		}
 		log := openRealLog(t, file)
 		for index := range uint64(40) {
-			want := raft.Log{Index: index + 1, Term: index, Type: raft.LogNoop, Data: make([]byte, 5000), Extensions: []byte("e"), AppendedAt: time.Unix(7, 8)}
+			want := raft.Log{
+				Index:      index + 1,
+				Term:       index,
+				Type:       raft.LogNoop,
+				Data:       make([]byte, 5000),
+				Extensions: []byte("e"),
+				AppendedAt: time.Unix(7, 8),
+			}
 			var got raft.Log
 			must(t, errors.Join(log.StoreLog(&want), log.GetLog(want.Index, &got)))
 			if !reflect.DeepEqual(got, want) {
@@ -236,7 +244,9 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, position, tail uint64, records []byte) {
 		n := newTestNode(t)
 		n.crash(false)
-		frame{n.journal.ID(), position, tail, uint32(len(records)), checksum(records)}.encode(n.cached[ringOffset+block:])
+		frame{
+			n.journal.ID(), position, tail, uint32(len(records)), checksum(records),
+		}.encode(n.cached[ringOffset+block:])
 		copy(n.cached[ringOffset+block+frameHead:], records)
 		if err := n.start(); !errors.Is(err, ErrDamaged) {
 			must(t, err)

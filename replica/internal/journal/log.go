@@ -34,7 +34,9 @@ func (j *Journal) stream(id uint64) *stream {
 }
 
 func (s *stream) find(index uint64) (at int, found bool) {
-	return slices.BinarySearchFunc(s.entries, index, func(l location, index uint64) int { return cmp.Compare(l.index, index) })
+	return slices.BinarySearchFunc(s.entries, index, func(l location, index uint64) int {
+		return cmp.Compare(l.index, index)
+	})
 }
 
 func (s *stream) apply(log span, added []location, frameEnd uint64) {
@@ -158,7 +160,8 @@ func (l *Log) get(index uint64, out *raft.Log, buffer *[]byte) error {
 	*buffer = slices.Grow(*buffer, int(at.length))
 	b := (*buffer)[:at.length]
 	err := l.journal.ring.read(b, at.position)
-	if now, _ := l.locate(index); now != at { // the entry was moved or deleted during the read, so its space may have been overwritten
+	// the entry was moved or deleted during the read, so its space may have been overwritten
+	if now, _ := l.locate(index); now != at {
 		return l.get(index, out, buffer)
 	}
 	if err == nil {

@@ -44,7 +44,9 @@ func (m *nodeModel) Append(t *rapid.T) {
 	i, log := m.drawLog(t)
 	for range rapid.IntRange(1, 12).Draw(t, "writes") {
 		m.term++
-		size, next, after := rapid.SampledFrom([]int{700, 0, 2500, 5000, 9000}).Draw(t, "size"), log.span().last+1, maps.Clone(m.want[i])
+		size := rapid.SampledFrom([]int{700, 0, 2500, 5000, 9000}).Draw(t, "size")
+		next := log.span().last + 1
+		after := maps.Clone(m.want[i])
 		if size < 5000 && rapid.IntRange(0, 20).Draw(t, "gap") == 7 {
 			next, after = next+5, logModel{}
 		}
@@ -83,7 +85,9 @@ func (m *nodeModel) CloseOrOpen(t *rapid.T) {
 }
 
 func (m *nodeModel) BreakDisk(t *rapid.T) {
-	faults := rapid.SliceOfN(rapid.SampledFrom([]fault{succeeds, isOnlyCached, isDurable, isTorn, losesFirstHalf, isOnlyOnDisk, isLost}), 1, 8).Draw(t, "faults")
+	faults := rapid.SliceOfN(
+		rapid.SampledFrom([]fault{succeeds, isOnlyCached, isDurable, isTorn, losesFirstHalf, isOnlyOnDisk, isLost}), 1,
+		8).Draw(t, "faults")
 	m.node.locked(func() { m.node.faults = faults })
 }
 

@@ -99,8 +99,16 @@ type edit struct{ old, new string }
 func toolchainEdits() map[string][]edit {
 	return map[string][]edit{
 		"runtime/proc.go": {
-			{"func runqget(pp *p) (gp *g, inheritTime bool) {", pickImport + "func runqget(pp *p) (gp *g, inheritTime bool) {"},
-			{"\t\tgp := pp.runq[h%uint32(len(pp.runq))].ptr()\n\t\tif atomic.CasRel(&pp.runqhead, h, h+1) { // cas-release, commits consume\n\t\t\treturn gp, false", pickUse + "\t\tgp := pp.runq[h%uint32(len(pp.runq))].ptr()\n\t\tif atomic.CasRel(&pp.runqhead, h, h+1) { // cas-release, commits consume\n\t\t\treturn gp, false"},
+			{
+				"func runqget(pp *p) (gp *g, inheritTime bool) {",
+				pickImport + "func runqget(pp *p) (gp *g, inheritTime bool) {",
+			},
+			{
+				"\t\tgp := pp.runq[h%uint32(len(pp.runq))].ptr()\n\t\tif atomic.CasRel(&pp.runqhead, h, " +
+					"h+1) { // cas-release, commits consume\n\t\t\treturn gp, false",
+				pickUse + "\t\tgp := pp.runq[h%uint32(len(pp.runq))].ptr()\n\t\tif atomic.CasRel(&pp.runqhead, h, " +
+					"h+1) { // cas-release, commits consume\n\t\t\treturn gp, false",
+			},
 		},
 		"runtime/sigqueue.go": {
 			{"func signal_recv() uint32 {", signalImport + "func signal_recv() uint32 {"},
@@ -203,7 +211,8 @@ func (c Config) toolchain(ctx context.Context) (map[string]string, error) {
 		text := string(b)
 		for _, e := range edits {
 			if n := strings.Count(text, e.old); n != 1 {
-				return nil, fmt.Errorf("%s: the text to change is there %d times, want once: the toolchain is not the pinned one; write the overlay of sim/internal/build anew", name, n)
+				return nil, fmt.Errorf("%s: the text to change is there %d times, want once: "+
+					"the toolchain is not the pinned one; write the overlay of sim/internal/build anew", name, n)
 			}
 			text = strings.Replace(text, e.old, e.new, 1)
 		}

@@ -53,7 +53,13 @@ func link(ctx context.Context, c Config, sources map[string]string, pkg string) 
 			return nil, fmt.Errorf("build %s: %w", pkg, err)
 		}
 	}
-	config := wasm.Config{Root: c.Root, Work: c.Work, Patches: c.Patches, Overlay: overlay, Flags: []string{"-ldflags=-s -w", "-buildvcs=false"}}
+	config := wasm.Config{
+		Root:    c.Root,
+		Work:    c.Work,
+		Patches: c.Patches,
+		Overlay: overlay,
+		Flags:   []string{"-ldflags=-s -w", "-buildvcs=false"},
+	}
 	if err := wasm.Build(ctx, config, pkg, name); err != nil {
 		return nil, err
 	}
@@ -121,5 +127,6 @@ func Simulator(ctx context.Context, c Config, output string) error {
 // absolute.
 func Tests(ctx context.Context, c Config, directory, output string) error {
 	defer c.While("building the tests of %s", filepath.Base(directory))()
-	return wasm.Native(ctx, c.sources(), c.Root, nil, "test", "-c", "-vet=off", "-tags=integration,nightly", "-ldflags=-s -w", "-o", output, directory)
+	return wasm.Native(ctx, c.sources(), c.Root, nil, "test", "-c", "-vet=off", "-tags=integration,nightly",
+		"-ldflags=-s -w", "-o", output, directory)
 }

@@ -42,14 +42,26 @@ type Cluster struct {
 // New returns a cluster whose nodes are not switched on yet.
 func New(s *schedule.Schedule, o Options) *Cluster {
 	t := &timeline.Timeline{}
-	cl := &Cluster{Schedule: s, Random: s.Random("nemesis", 0), Timeline: t, Network: vnet.New(t, s.Random("network", 0).Uint64())}
+	cl := &Cluster{
+		Schedule: s,
+		Random:   s.Random("nemesis", 0),
+		Timeline: t,
+		Network:  vnet.New(t, s.Random("network", 0).Uint64()),
+	}
 	cl.Journal = &Journal{options: o, timeline: t, Trace: vm.NewTrace(o.Trace), MemoryHash: xxh3.New(),
 		Reached: map[string]int{}, failed: map[string]int{}, Found: map[string]bool{}}
 	cl.Topology = &Topology{schedule: s, Elected: map[Replica]time.Duration{}, Leaders: map[int]*Node{}}
 	cl.Events = &Events{schedule: s, timeline: t, topology: cl.Topology, steps: steps.All(), Roles: map[string]*Node{}}
 	cl.attachTap()
-	cl.Rules = &Rules{schedule: s, random: cl.Random, timeline: t, network: cl.Network, journal: cl.Journal, events: cl.Events,
-		fsyncTime: time.Duration(100+s.Random("fsync", 0).IntN(1900)) * time.Microsecond}
+	cl.Rules = &Rules{
+		schedule:  s,
+		random:    cl.Random,
+		timeline:  t,
+		network:   cl.Network,
+		journal:   cl.Journal,
+		events:    cl.Events,
+		fsyncTime: time.Duration(100+s.Random("fsync", 0).IntN(1900)) * time.Microsecond,
+	}
 	for i := range s.Nodes + s.Spares {
 		cl.Topology.Nodes = append(cl.Topology.Nodes, cl.newNode(schedule.NodeName(i)))
 	}
@@ -59,9 +71,26 @@ func New(s *schedule.Schedule, o Options) *Cluster {
 	cl.skew()
 	cl.Launcher = &Launcher{Programs: o.Programs, timeline: t, trace: cl.Journal.Trace}
 	cl.History = &History{tap: cl.Tap, journal: cl.Journal, topology: cl.Topology, open: map[openKey]int{}}
-	cl.Clients = &Clients{schedule: s, topology: cl.Topology, launcher: cl.Launcher, history: cl.History, Host: cl.Network.AddHost("clients")}
-	cl.Supervisor = &Supervisor{schedule: s, random: cl.Random, timeline: t, tap: cl.Tap, journal: cl.Journal, topology: cl.Topology,
-		events: cl.Events, rules: cl.Rules, launcher: cl.Launcher, goroutineHash: o.Goroutines, Starts: map[string][]int64{}}
+	cl.Clients = &Clients{
+		schedule: s,
+		topology: cl.Topology,
+		launcher: cl.Launcher,
+		history:  cl.History,
+		Host:     cl.Network.AddHost("clients"),
+	}
+	cl.Supervisor = &Supervisor{
+		schedule:      s,
+		random:        cl.Random,
+		timeline:      t,
+		tap:           cl.Tap,
+		journal:       cl.Journal,
+		topology:      cl.Topology,
+		events:        cl.Events,
+		rules:         cl.Rules,
+		launcher:      cl.Launcher,
+		goroutineHash: o.Goroutines,
+		Starts:        map[string][]int64{},
+	}
 	cl.Rules.setLinks()
 	return cl
 }
@@ -69,8 +98,13 @@ func New(s *schedule.Schedule, o Options) *Cluster {
 func (cl *Cluster) attachTap() {
 	nodes := cl.Topology
 	cl.Tap = tap.New(tap.Config{
-		Voters: firstVoters(cl.Schedule), Replicas: cl.Schedule.Replicas(), NonVoting: cl.Schedule.NonVoting, PeerPort: PeerPort,
-		Fail: cl.Journal.Fail, Message: cl.Events.message, Signal: cl.Events.signal,
+		Voters:    firstVoters(cl.Schedule),
+		Replicas:  cl.Schedule.Replicas(),
+		NonVoting: cl.Schedule.NonVoting,
+		PeerPort:  PeerPort,
+		Fail:      cl.Journal.Fail,
+		Message:   cl.Events.message,
+		Signal:    cl.Events.signal,
 		Durable: func(shard wire.Shard, id string) (nodedisk.Image, error) {
 			return Replica{Shard: int(shard), Node: nodes.Node(tap.NodeOf(id))}.Image()
 		},

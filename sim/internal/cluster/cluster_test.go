@@ -59,7 +59,13 @@ func TestDeadlinesAreJudgedByTheClocksOfNodes(t *testing.T) {
 		"late by a slow clock":                {21, 26, 30, true, false},
 		"later than by the slow clock":        {21, 24, 30, true, true},
 	} {
-		read := workload.DeadlineRead{Written: at(c.written), Deadline: at(c.deadline), Call: at(c.read), Return: at(c.read), Present: c.present}
+		read := workload.DeadlineRead{
+			Written:  at(c.written),
+			Deadline: at(c.deadline),
+			Call:     at(c.read),
+			Return:   at(c.read),
+			Present:  c.present,
+		}
 		if err := read.Check(nodes.WallClockErrors); (err != nil) != c.wrong {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -93,7 +99,10 @@ func TestClocksDriftWithinTheBound(t *testing.T) {
 // TestPanicInHandlerIsAFailure: the simulator and jepsen-lite look for exactly the text that a node
 // logs.
 func TestPanicInHandlerIsAFailure(t *testing.T) {
-	for _, file := range []string{"../../../internal/node/serverlog.go", "../../../jepsen-lite/internal/cluster/alarms.go"} {
+	for _, file := range []string{
+		"../../../internal/node/serverlog.go",
+		"../../../jepsen-lite/internal/cluster/alarms.go",
+	} {
 		// importing the constants would add their dependencies to the module of sim/wasmtime
 		source, err := os.ReadFile(file)
 		if err != nil {
@@ -119,7 +128,12 @@ func TestFrequentOracleDoesNotHideOthers(t *testing.T) {
 }
 
 func TestShardOfAFile(t *testing.T) {
-	for path, want := range map[string]int{"data/shard-0/raft.db": 0, "data/shard-12/snapshots": 12, "data/node.json": NoShard, "data": NoShard} {
+	for path, want := range map[string]int{
+		"data/shard-0/raft.db":    0,
+		"data/shard-12/snapshots": 12,
+		"data/node.json":          NoShard,
+		"data":                    NoShard,
+	} {
 		if got := ShardOfPath(path); got != want {
 			t.Errorf("%s: shard %d, want %d", path, got, want)
 		}

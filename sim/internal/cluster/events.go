@@ -96,7 +96,8 @@ func (ev *Events) occurred(n *Node, kind string, shard int, text string) {
 		return
 	}
 	for _, q := range slices.Clone(ev.waiting) {
-		if q.node != nil && q.node != n || q.event.Kind != kind || !strings.Contains(text, q.event.Match) || q.event.Shard != nil && *q.event.Shard != shard {
+		if (q.node != nil && q.node != n) || q.event.Kind != kind || !strings.Contains(text, q.event.Match) ||
+			(q.event.Shard != nil && *q.event.Shard != shard) {
 			continue
 		}
 		if q.left--; q.left > 0 {

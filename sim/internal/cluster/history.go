@@ -57,7 +57,8 @@ func (h *History) event(c *Client, line []byte) {
 	case "return":
 		i, called := h.open[k]
 		if !called {
-			h.journal.Fail("history", fmt.Sprintf("a client printed the end of operation %d, which it did not begin", e.Number))
+			h.journal.Fail("history",
+				fmt.Sprintf("a client printed the end of operation %d, which it did not begin", e.Number))
 			return
 		}
 		delete(h.open, k)
@@ -121,7 +122,8 @@ func (h *History) reachedByRead(o *lin.Operation) {
 	if n == nil || o.Outcome != lin.Applied {
 		return
 	}
-	if leader := tap.NodeOf(h.tap.Leader(wire.Shard(shard))); n.Up && n.Leads[shard] && leader != n.Name && leader != "" {
+	leader := tap.NodeOf(h.tap.Leader(wire.Shard(shard)))
+	if n.Up && n.Leads[shard] && leader != n.Name && leader != "" {
 		h.journal.Reach("read at a deposed leader")
 	}
 	linearizable, atFollower := !o.Weak(), o.Receipt != nil && strings.HasSuffix(o.Receipt.Consistency, "; follower")

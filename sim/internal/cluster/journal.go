@@ -67,7 +67,9 @@ func (j *Journal) FailSince(since timeline.Time, oracle, detail string) {
 		return
 	}
 	j.failed[oracle]++
-	j.Failures = append(j.Failures, Failure{oracle, j.timeline.Elapsed().Seconds(), detail, time.Duration(since).Seconds()})
+	j.Failures = append(j.Failures, Failure{
+		oracle, j.timeline.Elapsed().Seconds(), detail, time.Duration(since).Seconds(),
+	})
 	if j.options.Failed != nil {
 		j.options.Failed(j.Failures[len(j.Failures)-1])
 	}
@@ -103,7 +105,12 @@ func (j *Journal) Annotate(kind, node, text string) (ends func()) {
 		return func() {}
 	}
 	i := len(j.Annotations)
-	j.Annotations = append(j.Annotations, lin.Annotation{Kind: kind, Node: node, Text: text, Start: int64(j.timeline.Now())})
+	j.Annotations = append(j.Annotations, lin.Annotation{
+		Kind:  kind,
+		Node:  node,
+		Text:  text,
+		Start: int64(j.timeline.Now()),
+	})
 	return func() { j.Annotations[i].End = int64(j.timeline.Now()) }
 }
 

@@ -15,7 +15,7 @@ import (
 // node's disk: with code 1 and a message. This can also happen while the node is being asked to
 // stop.
 func (n *Node) refusesDisk(code int) bool {
-	return code == 1 && n.LastOutput != "" && (n.Swapped || n.Damage != "" && n.Damage != DamageWiped)
+	return code == 1 && n.LastOutput != "" && (n.Swapped || (n.Damage != "" && n.Damage != DamageWiped))
 }
 
 // Node is one host of the cluster, with replicas of several shards. Its process can stop and start

@@ -31,10 +31,23 @@ func (s *Supervisor) join(n *Node) string {
 }
 
 func (s *Supervisor) args(n *Node) []string {
-	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + s.join(n), fmt.Sprintf("--shards=%d", s.schedule.Shards), "--cluster=sim",
-		fmt.Sprintf("--listen=0.0.0.0:%d", APIPort), fmt.Sprintf("--peer-listen=0.0.0.0:%d", PeerPort),
-		fmt.Sprintf("--advertise-api=%s:%d", n.Name, APIPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, PeerPort),
-		fmt.Sprint("--memory-quota=", s.schedule.Quota(n.Name)), "--journal-bytes=262144", "--log-format=json", "--log-level=debug"}
+	args := []string{
+		"kvorum",
+		"serve",
+		"--data=/data",
+		"--name=" + n.Name,
+		"--join=" + s.join(n),
+		fmt.Sprintf("--shards=%d", s.schedule.Shards),
+		"--cluster=sim",
+		fmt.Sprintf("--listen=0.0.0.0:%d", APIPort),
+		fmt.Sprintf("--peer-listen=0.0.0.0:%d", PeerPort),
+		fmt.Sprintf("--advertise-api=%s:%d", n.Name, APIPort),
+		fmt.Sprintf("--advertise-peer=%s:%d", n.Name, PeerPort),
+		fmt.Sprint("--memory-quota=", s.schedule.Quota(n.Name)),
+		"--journal-bytes=262144",
+		"--log-format=json",
+		"--log-level=debug",
+	}
 	if s.schedule.IsSecured() {
 		// The tap needs the TLS session keys to decrypt the traffic between nodes.
 		args = append(args, "--log-peer-keys")
@@ -136,7 +149,8 @@ func (s *Supervisor) readLogLine(n *Node, line []byte) {
 		s.journal.Fail("damaged record", fmt.Sprintf("%s serves although its node.json has a wrong bit", n.Name))
 	}
 	if entry.Msg == "entering follower state" && n.LacksJournal {
-		s.journal.Fail("damaged journal", fmt.Sprintf("%s starts a replica in spite of its damage: %s", n.Name, n.Damage))
+		s.journal.Fail("damaged journal",
+			fmt.Sprintf("%s starts a replica in spite of its damage: %s", n.Name, n.Damage))
 	}
 	shard := NoShard
 	if entry.Shard != nil {
@@ -192,9 +206,11 @@ func (s *Supervisor) createdCluster(by *Node) {
 
 // routerArgs turns the arguments of 'kvorum serve' into those of 'kvorum router'.
 func (s *Supervisor) routerArgs(n *Node, ofNode []string) []string {
-	shared := strings.Fields("cluster listen log-format log-level log-peer-keys insecure secret-file request-timeout leader-wait read-attempt max-requests max-value-bytes")
-	return append([]string{"kvorum", "router", fmt.Sprint("--seeds=", s.join(n))}, slices.DeleteFunc(ofNode, func(arg string) bool {
-		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
-		return !slices.Contains(shared, name)
-	})...)
+	shared := strings.Fields("cluster listen log-format log-level log-peer-keys insecure secret-file request-timeout " +
+		"leader-wait read-attempt max-requests max-value-bytes")
+	return append([]string{"kvorum", "router", fmt.Sprint("--seeds=", s.join(n))},
+		slices.DeleteFunc(ofNode, func(arg string) bool {
+			name, _, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
+			return !slices.Contains(shared, name)
+		})...)
 }

@@ -158,7 +158,8 @@ func (rs *Rules) applyLinkRules() {
 			}
 			if l := rs.network.Link(a, b); l.Conditions() != c {
 				l.Set(c)
-				rs.journal.record(traceviewer.Subject{State: traceviewer.Cut, Node: a.Name, Peer: b.Name}, c.Cut || c.Clogged)
+				rs.journal.record(traceviewer.Subject{State: traceviewer.Cut, Node: a.Name, Peer: b.Name},
+					c.Cut || c.Clogged)
 			}
 		}
 	}
@@ -246,7 +247,8 @@ func (rs *Rules) diskCall(n *Node, c disk.Call) disk.Verdict {
 		rs.events.occurred(n, c.Kind.String(), shard, c.Path)
 	}
 	if n.LacksJournal && c.Kind != disk.Read && strings.HasSuffix(c.Path, JournalPath) {
-		rs.journal.Fail("damaged journal", fmt.Sprintf("%s changes its journal (%s) in spite of its damage: %s", n.Name, c.Kind, n.Damage))
+		rs.journal.Fail("damaged journal",
+			fmt.Sprintf("%s changes its journal (%s) in spite of its damage: %s", n.Name, c.Kind, n.Damage))
 	}
 	for _, r := range rs.Disks {
 		if r.Node != n || r.Call == nil {

@@ -108,7 +108,8 @@ func (s *Supervisor) stopped(n *Node, code int) {
 		return
 	}
 	if code != 0 && !n.excused && !s.rules.IsDisturbed(n) && !n.refusesDisk(code) {
-		s.journal.Fail("graceful stop", fmt.Sprintf("%s was asked to stop and exited with code %d: %s", n.Name, code, n.LastOutput))
+		s.journal.Fail("graceful stop",
+			fmt.Sprintf("%s was asked to stop and exited with code %d: %s", n.Name, code, n.LastOutput))
 	}
 	if code == 0 {
 		s.journal.Reach("stopped in good order")

@@ -63,7 +63,9 @@ func (t *Topology) ShardOf(o *lin.Operation) int {
 	}
 	function, _ := store.ParseSlotFunction(cmp.Or(t.schedule.Flag("slot-function"), "last-byte"))
 	place := store.BucketOf([]byte(o.Key))
-	return slices.IndexFunc(function.FirstBuckets(uint32(t.schedule.Shards)), func(owned store.BucketSet) bool { return owned.Has(place) })
+	return slices.IndexFunc(function.FirstBuckets(uint32(t.schedule.Shards)), func(owned store.BucketSet) bool {
+		return owned.Has(place)
+	})
 }
 
 // Founders returns the nodes that create the cluster, which are all nodes except the spares.
@@ -118,7 +120,8 @@ func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duratio
 // Image reads the part of the replica's directory that would survive a power loss now.
 func (r Replica) Image() (nodedisk.Image, error) {
 	files := r.Node.Disk.Durable()
-	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(wire.Shard(r.Shard))), files[JournalPath])
+	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(wire.Shard(r.Shard))),
+		files[JournalPath])
 }
 
 // firstVoters returns, for each shard of a new cluster, the names of the nodes that hold its
@@ -127,7 +130,12 @@ func firstVoters(s *schedule.Schedule) map[wire.Shard][]string {
 	var places []placement.Node
 	for i := range s.Nodes {
 		name := schedule.NodeName(i)
-		places = append(places, placement.Node{Name: name, Zone: s.ZoneOf(name), NonVoting: s.IsNonVoting(name), Capacity: s.Quota(name)})
+		places = append(places, placement.Node{
+			Name:      name,
+			Zone:      s.ZoneOf(name),
+			NonVoting: s.IsNonVoting(name),
+			Capacity:  s.Quota(name),
+		})
 	}
 	voters := map[wire.Shard][]string{}
 	for shard, first := range placement.Create(places, s.Shards, s.Replicas()) {
@@ -150,7 +158,9 @@ func (t *Topology) Voters(shard int) []*Node { return t.NodesOf(t.tap.Voters(wir
 
 // ReadReplicas returns the non-voting nodes that have a replica of the shard.
 func (t *Topology) ReadReplicas(shard int) []*Node {
-	return slices.DeleteFunc(t.NodesOf(t.tap.Learners(wire.Shard(shard))), func(n *Node) bool { return !t.schedule.IsNonVoting(n.Name) })
+	return slices.DeleteFunc(t.NodesOf(t.tap.Learners(wire.Shard(shard))), func(n *Node) bool {
+		return !t.schedule.IsNonVoting(n.Name)
+	})
 }
 
 // NodesOf returns the nodes of the replicas with these ids.

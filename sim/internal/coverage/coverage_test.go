@@ -33,7 +33,10 @@ func TestEachBlockIsCounted(t *testing.T) {
 	if !strings.Contains(text, want) {
 		t.Errorf("got\n%s\nwant%s", text, want)
 	}
-	p := Profile{map[string][]Block{"m/p/f.go": blocks, "m/unused/f.go": blocks}, map[string][]byte{"m/p/f.go": {1, 1, 0, 0, 0, 0}}}
+	p := Profile{
+		map[string][]Block{"m/p/f.go": blocks, "m/unused/f.go": blocks},
+		map[string][]byte{"m/p/f.go": {1, 1, 0, 0, 0, 0}},
+	}
 	if got := p.Packages(); got["m/p"] != (Count{3, 7}) || Total(got) != (Count{3, 14}) {
 		t.Errorf("%v, want 3 of 7 statements in m/p and none of 7 in m/unused", got)
 	}

@@ -37,7 +37,8 @@ func Instrument(name, source string) (string, []Block, error) {
 		fmt.Fprintf(&out, "%s%s[%d] = 1; ", source[copied:b.Start.Offset], array, i)
 		copied = b.Start.Offset
 	}
-	fmt.Fprintf(&out, "%s\nvar %s [%d]byte\nfunc init() { covercounters.Register(%q, %[2]s[:]) }\n", source[copied:], array, len(blocks), name)
+	fmt.Fprintf(&out, "%s\nvar %s [%d]byte\nfunc init() { covercounters.Register(%q, %[2]s[:]) }\n",
+		source[copied:], array, len(blocks), name)
 	return out.String(), blocks, nil
 }
 

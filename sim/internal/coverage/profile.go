@@ -60,7 +60,8 @@ func (p Profile) Write(w io.Writer) error {
 	fmt.Fprintln(out, "mode: set")
 	for _, file := range slices.Sorted(maps.Keys(p.Blocks)) {
 		for i, b := range p.Blocks[file] {
-			fmt.Fprintf(out, "%s:%d.%d,%d.%d %d %d\n", file, b.Start.Line, b.Start.Column, b.End.Line, b.End.Column, b.Statements, p.counter(file, i))
+			fmt.Fprintf(out, "%s:%d.%d,%d.%d %d %d\n",
+				file, b.Start.Line, b.Start.Column, b.End.Line, b.End.Column, b.Statements, p.counter(file, i))
 		}
 	}
 	return out.Flush()

@@ -13,10 +13,12 @@ type Plan struct {
 	// Subset is the chance, if neither of the above applies, that an arbitrary subset of the
 	// changes survives instead of a prefix. In half of these cases the subset is made to include
 	// the last change.
-	Subset  float64
-	Torn    float64 // chance that only some sectors of the last surviving write are written
-	Garbage float64 // chance that a torn write leaves random bytes in the first unwritten sector, if it would have changed that sector
-	Names   bool    // created, renamed and removed names can be lost too; otherwise all survive
+	Subset float64
+	Torn   float64 // chance that only some sectors of the last surviving write are written
+	// chance that a torn write leaves random bytes in the first unwritten sector, if it would have
+	// changed that sector
+	Garbage float64
+	Names   bool // created, renamed and removed names can be lost too; otherwise all survive
 }
 
 // Loss counts what a power loss destroyed.
@@ -45,7 +47,8 @@ func (d *Disk) crashDirectory(n *node, p Plan, draw *rand.Rand, l *Loss, seen ma
 	keep := len(n.renamed)
 	if p.Names && keep > 0 && draw.Float64() >= p.KeepAll {
 		keep = draw.IntN(keep + 1)
-		for keep > 0 && keep < len(n.renamed) && n.renamed[keep].pair != 0 && n.renamed[keep].pair == n.renamed[keep-1].pair {
+		for keep > 0 && keep < len(n.renamed) && n.renamed[keep].pair != 0 &&
+			n.renamed[keep].pair == n.renamed[keep-1].pair {
 			keep++ // a rename within one directory is one change
 		}
 	}
@@ -124,7 +127,8 @@ func (n *node) maybeTorn(c change, p Plan, draw *rand.Rand, l *Loss) change {
 	end := first + SectorBytes*draw.IntN(sectors)
 	torn := change{offset: c.offset, bytes: append([]byte(nil), c.bytes[:end]...)}
 	next, old := c.bytes[end:min(end+SectorBytes, len(c.bytes))], n.durable[min(int(c.offset)+end, len(n.durable)):]
-	if draw.Float64() < p.Garbage && !bytes.HasPrefix(old, next) { // rule J5 of the journal assumes that a sector that the write does not change stays intact
+	// rule J5 of the journal assumes that a sector that the write does not change stays intact
+	if draw.Float64() < p.Garbage && !bytes.HasPrefix(old, next) {
 		for range next {
 			torn.bytes = append(torn.bytes, byte(draw.Uint32()))
 		}

@@ -37,7 +37,8 @@ func TestDiskMatchesModel(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"write": func(t *rapid.T) {
 				n, offset := name(t), int64(rapid.IntRange(0, 3000).Draw(t, "offset"))
-				b := bytes.Repeat([]byte{byte(rapid.IntRange(1, 250).Draw(t, "byte"))}, rapid.IntRange(1, blockBytes).Draw(t, "bytes"))
+				b := bytes.Repeat([]byte{byte(rapid.IntRange(1, 250).Draw(t, "byte"))},
+					rapid.IntRange(1, blockBytes).Draw(t, "bytes"))
 				f := open(t, d, n)
 				if wrote, errno := f.WriteAt(b, offset); wrote != len(b) || errno != 0 {
 					t.Fatalf("write: %d, %d", wrote, errno)
@@ -81,7 +82,8 @@ func TestDiskMatchesModel(t *testing.T) {
 			},
 			"crash": func(t *rapid.T) {
 				seed := rapid.Uint64().Draw(t, "seed")
-				d.Crash(Plan{KeepAll: 0.2, KeepNone: 0.2, Subset: 0.5, Torn: 0.5, Garbage: 0.5, Names: true}, rand.New(rand.NewPCG(seed, 0)))
+				d.Crash(Plan{KeepAll: 0.2, KeepNone: 0.2, Subset: 0.5, Torn: 0.5, Garbage: 0.5, Names: true},
+					rand.New(rand.NewPCG(seed, 0)))
 				m.crashed(t, d)
 			},
 			"": func(t *rapid.T) { m.check(t, d) },

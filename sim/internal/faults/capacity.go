@@ -22,13 +22,18 @@ func fillClass() class {
 		line: "a client writes much data to one shard of a node",
 		tier: Tolerated,
 		draw: func(d *schedule.Drawer) schedule.Fault {
-			return schedule.Fault{Nodes: []string{d.NodeName()}, Bytes: d.Count(32<<10, 100<<10), For: d.Schedule.Duration}
+			return schedule.Fault{
+				Nodes: []string{d.NodeName()},
+				Bytes: d.Count(32<<10, 100<<10),
+				For:   d.Schedule.Duration,
+			}
 		},
 		inject: func(inj *injection) func() {
 			if inj.Schedule.Workload.Has(workload.FeatureRestore) { // a restore needs an empty cluster
 				return nil
 			}
-			return inj.adminAction(fmt.Sprint("fill ", firstShardOf(inj), " ", inj.fault.Bytes), inj.Topology.Present(), true)
+			return inj.adminAction(fmt.Sprint("fill ", firstShardOf(inj), " ", inj.fault.Bytes),
+				inj.Topology.Present(), true)
 		},
 	}
 }
@@ -65,7 +70,8 @@ func autoSplitOffClass() class {
 func drawCapacities(s *schedule.Schedule, actions []schedule.Fault) (list []schedule.Fault) {
 	d := &schedule.Drawer{Rand: rand.New(rand.NewPCG(s.Seed, 0xca9)), Schedule: s}
 	grows := slices.ContainsFunc(actions, func(f schedule.Fault) bool { return f.ID == "new-node" })
-	isLight := !s.Workload.Has(workload.FeatureBulk) && !s.Workload.Has(workload.FeatureRestore) && s.Workload.ValueBytes <= 64
+	isLight := !s.Workload.Has(workload.FeatureBulk) && !s.Workload.Has(workload.FeatureRestore) &&
+		s.Workload.ValueBytes <= 64
 	switch kind := d.IntN(20); {
 	case kind < 2:
 		s.Flags = append(s.Flags, "--split-load="+d.Of("5", "10", "20"), "--split-after="+d.Of("1s", "2s"))
@@ -104,5 +110,11 @@ func drawFullNode(d *schedule.Drawer) []schedule.Fault {
 	list := drawNewNodes(d, 1, 0.1)
 	s.Quotas = append(slices.Repeat([]int64{large}, s.Nodes), small)
 	at := max(d.Share(0.4, 0.5), schedule.Duration(4*time.Second))
-	return append(list, schedule.Fault{ID: Fill, At: at, For: s.Duration, Nodes: []string{schedule.NodeName(s.Nodes)}, Bytes: small * 81 / 100})
+	return append(list, schedule.Fault{
+		ID:    Fill,
+		At:    at,
+		For:   s.Duration,
+		Nodes: []string{schedule.NodeName(s.Nodes)},
+		Bytes: small * 81 / 100,
+	})
 }

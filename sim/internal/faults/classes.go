@@ -63,7 +63,11 @@ func ClassesOf(tier Tier) (ids []string) {
 // separate a leader from its followers, or make a node lose its memory or its unsynced data. Most
 // seeds include some of them.
 func CommonClasses() []string {
-	return []string{"crash-on-event", "cut-on-event", "deposed-minority", "error-on-event", "freeze", "isolate", "kill", "late-connection", "late-snapshot", "left-behind", "partition", "pause-leader", "power", "stall-cut", "stall-on-event", "suspend", "transfer-cut", "transfer-lag"}
+	return []string{
+		"crash-on-event", "cut-on-event", "deposed-minority", "error-on-event", "freeze", "isolate", "kill",
+		"late-connection", "late-snapshot", "left-behind", "partition", "pause-leader", "power", "stall-cut",
+		"stall-on-event", "suspend", "transfer-cut", "transfer-lag",
+	}
 }
 
 // CreationClasses lists the ids of the classes that a few seeds inject while the nodes are creating
@@ -97,7 +101,9 @@ func DrawFault(id string, d *schedule.Drawer) (schedule.Fault, bool) {
 func classes() map[string]class {
 	all := map[string]class{}
 	for _, family := range []map[string]class{
-		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), creationFaults(), clockFaults(), operations(), growth(), zoneFaults(), eventFaults(), messageFaults(),
+		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(),
+		damageFaults(), creationFaults(), clockFaults(), operations(), growth(), zoneFaults(), eventFaults(),
+		messageFaults(),
 	} {
 		maps.Copy(all, family)
 	}
@@ -107,18 +113,57 @@ func classes() map[string]class {
 // LeftOut lists the known kinds of faults that are not injected, each with the reason.
 func LeftOut() []Class {
 	return []Class{
-		{"duplicated, reordered, replayed or corrupted packets", "TCP hides the first three from the program, and finds the fourth by its checksum. Messages are repeated when a connection is reset and a new one opened", Beyond},
-		{"a leader reads one wrong bit of a snapshot that it sends", "the follower detects it and the leader sends the snapshot again (tested by hand), but the oracle raft-snapshot would report it as a bug", Detectable},
+		{
+			"duplicated, reordered, replayed or corrupted packets",
+			"TCP hides the first three from the program, and finds the fourth by its checksum. " +
+				"Messages are repeated when a connection is reset and a new one opened",
+			Beyond,
+		},
+		{
+			"a leader reads one wrong bit of a snapshot that it sends",
+			"the follower detects it and the leader sends the snapshot again (tested by hand), " +
+				"but the oracle raft-snapshot would report it as a bug",
+			Detectable,
+		},
 		{"out of memory", "Go ends the process, which is the same as kill", Tolerated},
-		{"a goroutine that stops while it holds a lock", "for other processes it is the same as pause; for goroutines of the same process the random scheduler does it", Tolerated},
-		{"random priorities of goroutines (PCT)", "the simulator does not know which goroutine it picks. It often prefers the newest or the oldest for a while, as the class starve does, with a similar effect", Tolerated},
-		{"other seeds for memory allocation and hash maps", "not a fault: a node gets new ones at each start", Tolerated},
+		{
+			"a goroutine that stops while it holds a lock",
+			"for other processes it is the same as pause; for goroutines of the same process the random " +
+				"scheduler does it",
+			Tolerated,
+		},
+		{
+			"random priorities of goroutines (PCT)",
+			"the simulator does not know which goroutine it picks. It often prefers the newest or the oldest for a " +
+				"while, as the class starve does, with a similar effect",
+			Tolerated,
+		},
+		{
+			"other seeds for memory allocation and hash maps",
+			"not a fault: a node gets new ones at each start",
+			Tolerated,
+		},
 		{"other settings of a node", "not a fault: every seed draws the nodes' flags", Tolerated},
 		{"nodes of different versions", "make upgrade tests them with real processes", Tolerated},
-		{"a wrong slot table", "not a fault of its own: splits make tables outdated, and every run has clients that send requests to the wrong node", Tolerated},
-		{"a client that dies", "for the cluster it is a connection that ends during a request, which reset and clients-cut cause. Clients also give up one operation in eight early", Tolerated},
+		{
+			"a wrong slot table",
+			"not a fault of its own: splits make tables outdated, and every run has clients that send requests " +
+				"to the wrong node",
+			Tolerated,
+		},
+		{
+			"a client that dies",
+			"for the cluster it is a connection that ends during a request, which reset and clients-cut cause. " +
+				"Clients also give up one operation in eight early",
+			Tolerated,
+		},
 		{"a slow client", "ordinary tests check the time limits for connections and replies", Tolerated},
-		{"many retries with one idempotency key at the same time", "ordinary tests check it. In every run, clients repeat a write with the same idempotency key when they do not know its outcome", Tolerated},
+		{
+			"many retries with one idempotency key at the same time",
+			"ordinary tests check it. In every run, clients repeat a write with the same idempotency key when they " +
+				"do not know its outcome",
+			Tolerated,
+		},
 	}
 }
 

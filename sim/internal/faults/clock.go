@@ -23,14 +23,22 @@ func signed(d *schedule.Drawer, low, high time.Duration) float64 {
 
 func clockFaults() map[string]class {
 	rate := func(d *schedule.Drawer) schedule.Fault {
-		return schedule.Fault{Nodes: d.SomeNodes(), For: d.Between(2*time.Second, 25*time.Second), Amount: 0.9 + 0.2*d.Float64()}
+		return schedule.Fault{
+			Nodes:  d.SomeNodes(),
+			For:    d.Between(2*time.Second, 25*time.Second),
+			Amount: 0.9 + 0.2*d.Float64(),
+		}
 	}
 	return map[string]class{
 		"clock-offset": {
 			line: "a node's wall clock is wrong for a while, by up to an hour",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 20*time.Second), Amount: signed(d, time.Millisecond, time.Hour)}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(time.Second, 20*time.Second),
+					Amount: signed(d, time.Millisecond, time.Hour),
+				}
 			},
 			inject: func(inj *injection) func() {
 				inj.jump(inj.fault.Amount)
@@ -43,13 +51,20 @@ func clockFaults() map[string]class {
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				return schedule.Fault{Nodes: d.OneNode(), Amount: signed(d, 10*time.Millisecond, time.Hour)}
 			},
-			inject: func(inj *injection) func() { inj.jump(inj.fault.Amount); return nil },
+			inject: func(inj *injection) func() {
+				inj.jump(inj.fault.Amount)
+				return nil
+			},
 		},
 		"clock-strobe": {
 			line: "a node's wall clock jumps forward and back many times a second",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 8*time.Second), Amount: time.Duration(d.Between(time.Millisecond, 10*time.Second)).Seconds()}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(time.Second, 8*time.Second),
+					Amount: time.Duration(d.Between(time.Millisecond, 10*time.Second)).Seconds(),
+				}
 			},
 			inject: clockStrobe,
 		},
@@ -58,7 +73,9 @@ func clockFaults() map[string]class {
 			tier: Tolerated,
 			draw: rate,
 			inject: func(inj *injection) func() {
-				return inj.clocksRule(func(n *cluster.Node) *cluster.ClockRule { return &cluster.ClockRule{Node: n, Rate: inj.fault.Amount} })
+				return inj.clocksRule(func(n *cluster.Node) *cluster.ClockRule {
+					return &cluster.ClockRule{Node: n, Rate: inj.fault.Amount}
+				})
 			},
 		},
 		"clock-wobble": {
@@ -71,7 +88,11 @@ func clockFaults() map[string]class {
 			line: "a node's clocks are coarse: all readings within some milliseconds are equal",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.SomeNodes(), For: d.Between(time.Second, 15*time.Second), Amount: []float64{0.001, 0.004, 0.016}[d.IntN(3)]}
+				return schedule.Fault{
+					Nodes:  d.SomeNodes(),
+					For:    d.Between(time.Second, 15*time.Second),
+					Amount: []float64{0.001, 0.004, 0.016}[d.IntN(3)],
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.clocksRule(func(n *cluster.Node) *cluster.ClockRule {
@@ -80,7 +101,9 @@ func clockFaults() map[string]class {
 			},
 		},
 		"freeze": {
-			line: "a virtual machine is frozen together with its clocks. After it goes on, its wall clock is right again, but its monotonic clock did not count the time in between. A leader that was frozen therefore still believes that it leads",
+			line: "a virtual machine is frozen together with its clocks. After it goes on, its wall clock is right " +
+				"again, but its monotonic clock did not count the time in between. " +
+				"A leader that was frozen therefore still believes that it leads",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				f := schedule.Fault{For: d.Between(200*time.Millisecond, 10*time.Second)}
@@ -94,20 +117,32 @@ func clockFaults() map[string]class {
 			inject: freeze,
 		},
 		"suspend": {
-			line: "as freeze, for a node that leads or is about to; it is also cut off from the other nodes. After it goes on, its connections work again one after the other, so it may hear old replies and new heartbeats before it hears of the new leader",
+			line: "as freeze, for a node that leads or is about to; it is also cut off from the other nodes. " +
+				"After it goes on, its connections work again one after the other, so it may hear old replies and " +
+				"new heartbeats before it hears of the new leader",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				// a leader's lease is 200 ms to 1 s
 				after := d.Between(20*time.Millisecond, time.Second)
-				return schedule.Fault{On: drawLeaderEvent(d), Again: d.IntN(4), For: after + d.Between(300*time.Millisecond, 6*time.Second), Amount: time.Duration(after).Seconds()}
+				return schedule.Fault{
+					On:     drawLeaderEvent(d),
+					Again:  d.IntN(4),
+					For:    after + d.Between(300*time.Millisecond, 6*time.Second),
+					Amount: time.Duration(after).Seconds(),
+				}
 			},
 			inject: suspend,
 		},
 		"deposed-minority": {
-			line: "a leader is cut off together with the largest minority of its voters, and with all nodes that have no vote in its shard. They are frozen until the others have a new leader. Then they go on, still cut off, and clients read from them",
+			line: "a leader is cut off together with the largest minority of its voters, and with all nodes that " +
+				"have no vote in its shard. They are frozen until the others have a new leader. Then they go on, " +
+				"still cut off, and clients read from them",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: []string{"leader:" + busyShard}, For: deposedTime + d.Between(time.Second, 3*time.Second)}
+				return schedule.Fault{
+					Nodes: []string{"leader:" + busyShard},
+					For:   deposedTime + d.Between(time.Second, 3*time.Second),
+				}
 			},
 			inject: deposeMinority,
 		},
@@ -143,7 +178,9 @@ func clockStrobe(inj *injection) func() {
 		sign = -sign
 	}
 	flip()
-	stop := inj.Timeline.Repeat(func() time.Duration { return time.Duration(5+inj.draw.IntN(200)) * time.Millisecond }, flip)
+	stop := inj.Timeline.Repeat(func() time.Duration {
+		return time.Duration(5+inj.draw.IntN(200)) * time.Millisecond
+	}, flip)
 	return func() {
 		stop()
 		if sign < 0 {
@@ -155,10 +192,14 @@ func clockStrobe(inj *injection) func() {
 func clockWobble(inj *injection) func() {
 	rate := inj.fault.Amount
 	put := func() func() {
-		return inj.clocksRule(func(n *cluster.Node) *cluster.ClockRule { return &cluster.ClockRule{Node: n, Rate: rate} })
+		return inj.clocksRule(func(n *cluster.Node) *cluster.ClockRule {
+			return &cluster.ClockRule{Node: n, Rate: rate}
+		})
 	}
 	end := put()
-	stop := inj.Timeline.Repeat(func() time.Duration { return time.Duration(100+inj.draw.IntN(2000)) * time.Millisecond }, func() {
+	stop := inj.Timeline.Repeat(func() time.Duration {
+		return time.Duration(100+inj.draw.IntN(2000)) * time.Millisecond
+	}, func() {
 		end()
 		rate = 0.9 + 0.2*inj.draw.Float64()
 		end = put()
@@ -196,7 +237,11 @@ func (inj *injection) freezeNodes(nodes []*cluster.Node) (goOn func()) {
 				n.Clock.Jump(now.Sub(n.FrozenAt))
 				n.NoteClock(inj.Timeline.Now())
 			}
-			inj.History.ClockStops = append(inj.History.ClockStops, cluster.ClockStop{Node: n.Name, From: int64(began), To: int64(now)})
+			inj.History.ClockStops = append(inj.History.ClockStops, cluster.ClockStop{
+				Node: n.Name,
+				From: int64(began),
+				To:   int64(now),
+			})
 		}
 		resume()
 	}
@@ -274,7 +319,9 @@ func deposeMinority(inj *injection) func() {
 	others := cluster.Without(voters, inj.nodes[0])
 	inj.draw.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	majority := others[:min(len(others), len(voters)/2+1)]
-	minority := slices.DeleteFunc(inj.Topology.Present(), func(n *cluster.Node) bool { return slices.Contains(majority, n) })
+	minority := slices.DeleteFunc(inj.Topology.Present(), func(n *cluster.Node) bool {
+		return slices.Contains(majority, n)
+	})
 	goOn := sync.OnceFunc(inj.freezeNodes(minority))
 	inj.Timeline.After(time.Duration(max(inj.fault.For-deposedTime, inj.fault.For/2)), goOn)
 	return allOf([]func(){goOn, inj.isolate(minority, "both")})

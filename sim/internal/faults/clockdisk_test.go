@@ -32,12 +32,16 @@ func clockObservations() map[string]observation {
 	one := []string{"n2"}
 	return map[string]observation{
 		"clock-offset": {schedule.Fault{Nodes: one, For: 3 * second, Amount: -600}, func(t *testing.T, p *probed) {
-			want(t, near(ahead(last(p.during("n2", "beat"))), -600*time.Second), "wall clock is %s ahead, want -10m", ahead(last(p.during("n2", "beat"))))
-			want(t, near(ahead(last(p.after("n2", "beat"))), 0), "wall clock stays %s ahead", ahead(last(p.after("n2", "beat"))))
-			want(t, near(mono(last(p.after("n2", "beat"))), p.Timeline.Elapsed()) || rateOf(p.of("n2", "beat", 0, p.Timeline.Elapsed())) > 0.999, "the monotonic clock jumped too")
+			want(t, near(ahead(last(p.during("n2", "beat"))), -600*time.Second), "wall clock is %s ahead, want -10m",
+				ahead(last(p.during("n2", "beat"))))
+			want(t, near(ahead(last(p.after("n2", "beat"))), 0), "wall clock stays %s ahead",
+				ahead(last(p.after("n2", "beat"))))
+			want(t, near(mono(last(p.after("n2", "beat"))), p.Timeline.Elapsed()) ||
+				rateOf(p.of("n2", "beat", 0, p.Timeline.Elapsed())) > 0.999, "the monotonic clock jumped too")
 		}},
 		"clock-jump": {schedule.Fault{Nodes: one, Amount: 90}, func(t *testing.T, p *probed) {
-			want(t, near(ahead(last(p.after("n2", "beat"))), 90*time.Second), "wall clock is %s ahead, want 90s", ahead(last(p.after("n2", "beat"))))
+			want(t, near(ahead(last(p.after("n2", "beat"))), 90*time.Second), "wall clock is %s ahead, want 90s",
+				ahead(last(p.after("n2", "beat"))))
 		}},
 		"clock-strobe": {schedule.Fault{Nodes: one, For: 3 * second, Amount: 5}, func(t *testing.T, p *probed) {
 			right, wrong := 0, 0
@@ -49,12 +53,14 @@ func clockObservations() map[string]observation {
 				}
 			}
 			want(t, right > 2 && wrong > 2, "right %d times, wrong %d times", right, wrong)
-			want(t, near(ahead(last(p.after("n2", "beat"))), 0), "wall clock stays %s ahead", ahead(last(p.after("n2", "beat"))))
+			want(t, near(ahead(last(p.after("n2", "beat"))), 0), "wall clock stays %s ahead",
+				ahead(last(p.after("n2", "beat"))))
 		}},
 		"clock-drift": {schedule.Fault{Nodes: one, For: 4 * second, Amount: 1.1}, func(t *testing.T, p *probed) {
 			rate := rateOf(p.during("n2", "beat"))
 			want(t, rate > 1.09 && rate < 1.11, "rate %v, want 1.1", rate)
-			want(t, math.Abs(rateOf(p.after("n2", "beat"))-1) < 0.01, "rate %v afterwards", rateOf(p.after("n2", "beat")))
+			want(t, math.Abs(rateOf(p.after("n2", "beat"))-1) < 0.01, "rate %v afterwards",
+				rateOf(p.after("n2", "beat")))
 			want(t, math.Abs(rateOf(p.during("n1", "beat"))-1) < 0.01, "another clock drifts too")
 		}},
 		"clock-wobble": {schedule.Fault{Nodes: one, For: 5 * second, Amount: 0.9}, func(t *testing.T, p *probed) {
@@ -78,24 +84,29 @@ func clockObservations() map[string]observation {
 		}},
 		"freeze": {schedule.Fault{Nodes: one, For: 3 * second}, func(t *testing.T, p *probed) {
 			list := p.of("n2", "beat", 0, p.Timeline.Elapsed())
-			want(t, near(last(list).at-mono(last(list))-(list[0].at-mono(list[0])), 3*time.Second), "the monotonic clock lost %s, want 3s", last(list).at-mono(last(list)))
+			want(t, near(last(list).at-mono(last(list))-(list[0].at-mono(list[0])), 3*time.Second),
+				"the monotonic clock lost %s, want 3s", last(list).at-mono(last(list)))
 			want(t, near(ahead(last(list)), 0), "the wall clock is %s ahead", ahead(last(list)))
 			want(t, len(p.of("n2", "beat", begin+200*time.Millisecond, begin+3*time.Second)) == 0, "it beats")
 			want(t, most(list, 3) < 130_000, "a sleep of 100 ms took %d us of its own clock", most(list, 3))
 		}},
 		"deposed-minority": {schedule.Fault{Nodes: one, For: 6 * second}, func(t *testing.T, p *probed) {
 			want(t, len(p.of("n2", "beat", begin+200*time.Millisecond, begin+5*time.Second)) == 0, "it beats")
-			want(t, len(p.of("n2", "beat", begin+5*time.Second, begin+6*time.Second)) > 5, "it does not go on before the end")
+			want(t, len(p.of("n2", "beat", begin+5*time.Second, begin+6*time.Second)) > 5,
+				"it does not go on before the end")
 			want(t, count(p.during("n2", "ping"), "n1", "<nil>") <= 1, "it reaches the majority")
 			want(t, p.failedPings("n1", "n3") == 0, "the majority is divided")
 		}},
 		"suspend": {schedule.Fault{Nodes: one, For: 5 * second, Amount: 2}, func(t *testing.T, p *probed) {
 			list := p.of("n2", "beat", 0, p.Timeline.Elapsed())
-			want(t, near(last(list).at-mono(last(list))-(list[0].at-mono(list[0])), 3*time.Second), "the monotonic clock lost %s, want 3s", last(list).at-mono(last(list)))
+			want(t, near(last(list).at-mono(last(list))-(list[0].at-mono(list[0])), 3*time.Second),
+				"the monotonic clock lost %s, want 3s", last(list).at-mono(last(list)))
 			want(t, len(p.of("n2", "beat", begin+200*time.Millisecond, begin+3*time.Second)) == 0, "it beats")
-			want(t, len(p.of("n2", "beat", begin+3*time.Second, begin+5*time.Second)) > 10, "it does not go on before the end")
+			want(t, len(p.of("n2", "beat", begin+3*time.Second, begin+5*time.Second)) > 10,
+				"it does not go on before the end")
 			pings := p.of("n2", "ping", begin+3*time.Second, begin+5*time.Second)
-			want(t, count(pings, "<nil>") > 0 && count(pings, "<nil>") < len(pings), "%d of %d pings failed while its connections came back", len(pings)-count(pings, "<nil>"), len(pings))
+			want(t, count(pings, "<nil>") > 0 && count(pings, "<nil>") < len(pings),
+				"%d of %d pings failed while its connections came back", len(pings)-count(pings, "<nil>"), len(pings))
 		}},
 	}
 }
@@ -112,29 +123,43 @@ func diskObservations() map[string]observation {
 	}
 	// alive checks that other goroutines continue while one waits for the disk
 	alive := func(t *testing.T, p *probed) {
-		want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000, "a beat took %d us while the disk was slow", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
-		want(t, count(p.during("n2", "ping"), "<nil>") == len(p.during("n2", "ping")), "pings fail while the disk is slow")
+		want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000,
+			"a beat took %d us while the disk was slow", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
+		want(t, count(p.during("n2", "ping"), "<nil>") == len(p.during("n2", "ping")),
+			"pings fail while the disk is slow")
 	}
 	return map[string]observation{
 		"slow-disk": {schedule.Fault{Nodes: one, For: 4 * second, Amount: 0.4}, func(t *testing.T, p *probed) {
 			want(t, most(p.during("n2", "disk"), 2) > 300, "a sync took %d ms at most", most(p.during("n2", "disk"), 2))
 			alive(t, p)
 		}},
-		"disk-stall": {schedule.Fault{Nodes: one, For: 5 * second, Amount: 5, Mode: "sync"}, func(t *testing.T, p *probed) {
-			want(t, len(p.of("n2", "disk", begin+500*time.Millisecond, begin+5*time.Second)) == 0, "syncs return")
-			want(t, most(p.of("n2", "disk", 0, p.Timeline.Elapsed()), 2) > 4900, "a sync took %d ms at most", most(p.of("n2", "disk", 0, p.Timeline.Elapsed()), 2))
-			alive(t, p)
-		}},
-		"stall-cut": {schedule.Fault{Nodes: one, For: 4 * second, Amount: 5, Mode: "sync"}, func(t *testing.T, p *probed) {
-			want(t, len(p.of("n2", "disk", begin+500*time.Millisecond, begin+5*time.Second)) == 0, "syncs return")
-			apart("12", "23")(t, p)
-			want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000, "a beat took %d us while the disk hung", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
-		}},
-		"sync-error":  {schedule.Fault{Nodes: one, For: 2 * second, Mode: "forgotten", Bytes: 3}, says("disk", "I/O error", 1, 1)},
+		"disk-stall": {
+			schedule.Fault{Nodes: one, For: 5 * second, Amount: 5, Mode: "sync"},
+			func(t *testing.T, p *probed) {
+				want(t, len(p.of("n2", "disk", begin+500*time.Millisecond, begin+5*time.Second)) == 0, "syncs return")
+				want(t, most(p.of("n2", "disk", 0, p.Timeline.Elapsed()), 2) > 4900, "a sync took %d ms at most",
+					most(p.of("n2", "disk", 0, p.Timeline.Elapsed()), 2))
+				alive(t, p)
+			},
+		},
+		"stall-cut": {
+			schedule.Fault{Nodes: one, For: 4 * second, Amount: 5, Mode: "sync"},
+			func(t *testing.T, p *probed) {
+				want(t, len(p.of("n2", "disk", begin+500*time.Millisecond, begin+5*time.Second)) == 0, "syncs return")
+				apart("12", "23")(t, p)
+				want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000,
+					"a beat took %d us while the disk hung", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
+			},
+		},
+		"sync-error": {
+			schedule.Fault{Nodes: one, For: 2 * second, Mode: "forgotten", Bytes: 3}, says("disk", "I/O error", 1, 1),
+		},
 		"write-error": {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, says("disk", "I/O error", 10, 99)},
 		"read-error":  {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, says("read", "I/O error", 10, 99)},
 		"name-error":  {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, says("name", "I/O error", 10, 99)},
-		"disk-full":   {schedule.Fault{Nodes: one, For: 2 * second, Bytes: 1000}, says("disk", "No space left", 10, 99)},
+		"disk-full": {
+			schedule.Fault{Nodes: one, For: 2 * second, Bytes: 1000}, says("disk", "No space left", 10, 99),
+		},
 		"short-io": {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, func(t *testing.T, p *probed) {
 			short := 0
 			for _, l := range p.during("n2", "read") {
@@ -159,13 +184,15 @@ func damageObservations() map[string]observation {
 	one := []string{"n2"}
 	forgets := func(t *testing.T, p *probed) {
 		starts, acknowledged := p.starts("n2"), most(p.of("n2", "disk", 0, begin+2*time.Second), 1)
-		want(t, len(starts) == 1 && p.Topology.Node("n2").Broken || len(starts) == 2 && starts[1].number(1) < acknowledged-5, "%d blocks were acknowledged, then found: %v", acknowledged, starts)
+		want(t, (len(starts) == 1 && p.Topology.Node("n2").Broken) || (len(starts) == 2 &&
+			starts[1].number(1) < acknowledged-5), "%d blocks were acknowledged, then found: %v", acknowledged, starts)
 	}
 	// inOrder checks that the refused file still has the data that was written
 	inOrder := func(p *probed) bool {
 		files := p.Topology.Node("n2").Disk.Durable()
 		log := string(files["data/raft.db"])
-		return len(log) > 1000 && len(log)%100 == 0 && strings.Trim(log, "x") == "" && string(files["data/identity.json"]) == "--name=n2"
+		return len(log) > 1000 && len(log)%100 == 0 && strings.Trim(log, "x") == "" &&
+			string(files["data/identity.json"]) == "--name=n2"
 	}
 	misread := func(text string) func(t *testing.T, p *probed) {
 		return func(t *testing.T, p *probed) {
@@ -175,9 +202,11 @@ func damageObservations() map[string]observation {
 		}
 	}
 	return map[string]observation{
-		"bit-flip":      {schedule.Fault{Nodes: one, For: second, Mode: "raft.db"}, refuses("raft.db is damaged")},
-		"record-flip":   {schedule.Fault{Nodes: one, For: second, Amount: 0.5}, refuses("node.json is damaged")},
-		"truncation":    {schedule.Fault{Nodes: one, For: second, Mode: "raft.db", Amount: 0.512}, refuses("raft.db is damaged")},
+		"bit-flip":    {schedule.Fault{Nodes: one, For: second, Mode: "raft.db"}, refuses("raft.db is damaged")},
+		"record-flip": {schedule.Fault{Nodes: one, For: second, Amount: 0.5}, refuses("node.json is damaged")},
+		"truncation": {
+			schedule.Fault{Nodes: one, For: second, Mode: "raft.db", Amount: 0.512}, refuses("raft.db is damaged"),
+		},
 		"vanished-file": {schedule.Fault{Nodes: one, For: second, Mode: "identity.json"}, refuses("no identity")},
 		"wiped-disk": {schedule.Fault{Nodes: one, For: second}, func(t *testing.T, p *probed) {
 			starts := p.starts("n2")
@@ -196,13 +225,20 @@ func damageObservations() map[string]observation {
 		"old-image":  {schedule.Fault{Nodes: one, For: 2 * second}, forgets},
 		"lying-sync": {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, forgets},
 		"lost-write": {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, forgets},
-		"misdirected-write": {schedule.Fault{Nodes: one, For: 2 * second, Mode: "raft.db", Bytes: 5}, func(t *testing.T, p *probed) {
-			refuses("raft.db is damaged")(t, p)
-			want(t, !inOrder(p), "the file is in order")
-		}},
-		"read-flip":     {schedule.Fault{Nodes: one, For: 2 * second, Mode: "identity.json"}, misread("identity")},
-		"log-read-flip": {schedule.Fault{Nodes: one, For: 2 * second, Mode: "raft.db", Amount: 0.1}, misread("raft.db is damaged")},
-		"stale-read":    {schedule.Fault{Nodes: one, For: 2 * second, Mode: "raft.db", Amount: 0.1}, misread("raft.db is damaged")},
+		"misdirected-write": {
+			schedule.Fault{Nodes: one, For: 2 * second, Mode: "raft.db", Bytes: 5},
+			func(t *testing.T, p *probed) {
+				refuses("raft.db is damaged")(t, p)
+				want(t, !inOrder(p), "the file is in order")
+			},
+		},
+		"read-flip": {schedule.Fault{Nodes: one, For: 2 * second, Mode: "identity.json"}, misread("identity")},
+		"log-read-flip": {
+			schedule.Fault{Nodes: one, For: 2 * second, Mode: "raft.db", Amount: 0.1}, misread("raft.db is damaged"),
+		},
+		"stale-read": {
+			schedule.Fault{Nodes: one, For: 2 * second, Mode: "raft.db", Amount: 0.1}, misread("raft.db is damaged"),
+		},
 	}
 }
 
@@ -223,11 +259,15 @@ func TestSlowDiskCallBlocksOnlyItsCaller(t *testing.T) {
 					}
 				}
 				isSlow := strings.Contains(" "+strings.Join(slow, " ")+" ", " "+call+" ")
-				want(t, isSlow && worst >= ms || !isSlow && worst < 10, "a %s took %d ms at most, should be slow: %t", call, worst, isSlow)
+				want(t, (isSlow && worst >= ms) ||
+					(!isSlow && worst < 10), "a %s took %d ms at most, should be slow: %t", call, worst, isSlow)
 			}
-			want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000, "a beat took %d us while the disk was slow", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
-			want(t, count(p.during("n2", "ping"), "<nil>") == len(p.during("n2", "ping")), "pings fail while the disk is slow")
-			want(t, most(p.of("n2", "ping", 0, p.Timeline.Elapsed()), 2) < 10, "a ping took %d ms", most(p.of("n2", "ping", 0, p.Timeline.Elapsed()), 2))
+			want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000,
+				"a beat took %d us while the disk was slow", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
+			want(t, count(p.during("n2", "ping"), "<nil>") == len(p.during("n2", "ping")),
+				"pings fail while the disk is slow")
+			want(t, most(p.of("n2", "ping", 0, p.Timeline.Elapsed()), 2) < 10, "a ping took %d ms",
+				most(p.of("n2", "ping", 0, p.Timeline.Elapsed()), 2))
 			want(t, most(p.of("n1", "took", 0, p.Timeline.Elapsed()), 2) < 10, "another disk is slow, too")
 		}
 	}
@@ -236,14 +276,16 @@ func TestSlowDiskCallBlocksOnlyItsCaller(t *testing.T) {
 	hangs := func(ms int64) func(t *testing.T, p *probed) {
 		return func(t *testing.T, p *probed) {
 			hung := 0
-			for _, l := range append(p.of("n2", "took", 0, p.Timeline.Elapsed()), p.of("n2", "disk", 0, p.Timeline.Elapsed())...) {
+			for _, l := range append(p.of("n2", "took", 0, p.Timeline.Elapsed()),
+				p.of("n2", "disk", 0, p.Timeline.Elapsed())...) {
 				if l.number(2) >= 10 {
 					hung++
 					want(t, l.number(2) >= ms && l.number(2) < ms+30, "%s, want %d ms", l.text(0), ms)
 				}
 			}
 			want(t, hung == 1, "%d calls hung", hung)
-			want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000, "a beat took %d us while the disk hung", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
+			want(t, most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3) < 103_000,
+				"a beat took %d us while the disk hung", most(p.of("n2", "beat", 0, p.Timeline.Elapsed()), 3))
 		}
 	}
 	for id, modes := range map[string]map[string]observation{
@@ -256,7 +298,14 @@ func TestSlowDiskCallBlocksOnlyItsCaller(t *testing.T) {
 			"write": {schedule.Fault{Nodes: one, For: 4 * second, Amount: 3}, hangs(3000)},
 		},
 		"stall-on-event": {
-			"read": {schedule.Fault{On: &schedule.Event{Kind: "sync", Node: "n2", Match: "raft.db", Count: 10}, For: 4 * second, Amount: 3}, hangs(3000)},
+			"read": {
+				schedule.Fault{
+					On:     &schedule.Event{Kind: "sync", Node: "n2", Match: "raft.db", Count: 10},
+					For:    4 * second,
+					Amount: 3,
+				},
+				hangs(3000),
+			},
 		},
 	} {
 		for mode, s := range modes {

@@ -13,7 +13,11 @@ func connectionFaults() map[string]class {
 			line: "a node's connections are reset several times, possibly in the middle of a message",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(10*time.Millisecond, 6*time.Second), Amount: time.Duration(d.Between(50*time.Millisecond, 2*time.Second)).Seconds()}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(10*time.Millisecond, 6*time.Second),
+					Amount: time.Duration(d.Between(50*time.Millisecond, 2*time.Second)).Seconds(),
+				}
 			},
 			inject: func(inj *injection) func() {
 				reset := func() {
@@ -24,14 +28,20 @@ func connectionFaults() map[string]class {
 					}
 				}
 				reset()
-				return inj.Timeline.Repeat(func() time.Duration { return seconds(inj.fault.Amount * (0.5 + inj.draw.Float64())) }, reset)
+				return inj.Timeline.Repeat(func() time.Duration {
+					return seconds(inj.fault.Amount * (0.5 + inj.draw.Float64()))
+				}, reset)
 			},
 		},
 		"cut-stream": {
 			line: "the connections between two nodes break after a certain number of bytes, in the middle of a message",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.Pair(), For: d.Between(time.Second, 10*time.Second), Bytes: d.Count(1, 50_000)}
+				return schedule.Fault{
+					Nodes: d.Pair(),
+					For:   d.Between(time.Second, 10*time.Second),
+					Bytes: d.Count(1, 50_000),
+				}
 			},
 			inject: func(inj *injection) func() {
 				if len(inj.nodes) < 2 {
@@ -43,7 +53,8 @@ func connectionFaults() map[string]class {
 			},
 		},
 		"stale-connection": {
-			line: "a device in the network (such as a NAT or a firewall) forgets some of a node's connections: nothing arrives on them any more, and neither side gets an error. New connections work",
+			line: "a device in the network (such as a NAT or a firewall) forgets some of a node's connections: " +
+				"nothing arrives on them any more, and neither side gets an error. New connections work",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				return schedule.Fault{Nodes: d.OneNode(), Amount: []float64{0.3, 0.6, 1}[d.IntN(3)]}
@@ -51,7 +62,8 @@ func connectionFaults() map[string]class {
 			inject: func(inj *injection) func() {
 				forgotten := 0
 				inj.eachPeer(func(a, b *vnet.Host) {
-					forgotten += inj.Network.Forget(a, b, inj.fault.Amount, inj.draw) + inj.Network.Forget(b, a, inj.fault.Amount, inj.draw)
+					forgotten += inj.Network.Forget(a, b, inj.fault.Amount, inj.draw) +
+						inj.Network.Forget(b, a, inj.fault.Amount, inj.draw)
 				})
 				if forgotten > 0 {
 					inj.countEffect()
@@ -63,7 +75,10 @@ func connectionFaults() map[string]class {
 			line: "data on some of a node's connections arrives seconds late, after data on newer connections",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				f := schedule.Fault{For: d.Between(200*time.Millisecond, 10*time.Second), Amount: []float64{0.3, 0.6, 1}[d.IntN(3)]}
+				f := schedule.Fault{
+					For:    d.Between(200*time.Millisecond, 10*time.Second),
+					Amount: []float64{0.3, 0.6, 1}[d.IntN(3)],
+				}
 				if d.IntN(3) == 0 {
 					f.Nodes = d.OneNode()
 				} else {
@@ -83,7 +98,11 @@ func connectionFaults() map[string]class {
 			line: "a node refuses new connections; existing ones stay open",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(500*time.Millisecond, 10*time.Second), Mode: d.Of("", "reset")}
+				return schedule.Fault{
+					Nodes: d.OneNode(),
+					For:   d.Between(500*time.Millisecond, 10*time.Second),
+					Mode:  d.Of("", "reset"),
+				}
 			},
 			inject: refuse,
 		},

@@ -48,7 +48,8 @@ func crashFaults() map[string]class {
 			inject: func(inj *injection) func() { return inj.crashAs(byKill, inj.nodes) },
 		},
 		"power": {
-			line: "a node loses its power and with it writes that were not synced: all of them, the last ones, or any of them. One write may be left half done",
+			line: "a node loses its power and with it writes that were not synced: all of them, the last ones, " +
+				"or any of them. One write may be left half done",
 			tier: Tolerated, draw: one, inject: power,
 		},
 		"power-shard": {
@@ -68,7 +69,9 @@ func crashFaults() map[string]class {
 			inject: power,
 		},
 		"crash-on-event": {
-			line: "a node loses its power or is killed at a certain moment: at the n-th sync, write, rename, truncation, creation or removal of a file, at a system call, at a line of its log, or while it stores something after a Raft message",
+			line: "a node loses its power or is killed at a certain moment: at the n-th sync, write, rename, " +
+				"truncation, creation or removal of a file, at a system call, at a line of its log, " +
+				"or while it stores something after a Raft message",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				f := schedule.Fault{On: drawEvent(d), For: downtime(d), Mode: d.Of(byKill, byPower, byPower)}
@@ -80,7 +83,8 @@ func crashFaults() map[string]class {
 			inject: func(inj *injection) func() { return inj.crashAs(inj.fault.Mode, inj.nodes) },
 		},
 		"torn-frame": {
-			line: "a node loses its power while it writes to its journal, and mostly keeps only the first sectors of the frame",
+			line: "a node loses its power while it writes to its journal, and mostly keeps only the first " +
+				"sectors of the frame",
 			tier: Tolerated, draw: drawTornFrame,
 			inject: func(inj *injection) func() {
 				return inj.crash(inj.nodes, true, disk.Plan{Subset: 1, Torn: 1, Garbage: 0.5})
@@ -90,7 +94,10 @@ func crashFaults() map[string]class {
 			line: "a node is switched on later than the others, which cannot create the cluster without it",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Between(200*time.Millisecond, 8*time.Second)}
+				return schedule.Fault{
+					Nodes: []string{d.NodeName()},
+					For:   d.Between(200*time.Millisecond, 8*time.Second),
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.keepDown(inj.nodes, func(n *cluster.Node) {
@@ -104,7 +111,11 @@ func crashFaults() map[string]class {
 			line: "a node crashes again and again, each time soon after its start",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(2*time.Second, 12*time.Second), Mode: d.Of(byKill, byPower)}
+				return schedule.Fault{
+					Nodes: d.OneNode(),
+					For:   d.Between(2*time.Second, 12*time.Second),
+					Mode:  d.Of(byKill, byPower),
+				}
 			},
 			inject: crashLoop,
 		},
@@ -112,7 +123,12 @@ func crashFaults() map[string]class {
 			line: "a node crashes, and crashes again during its restart, at the n-th access to its disk",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(2*time.Second, 6*time.Second), Mode: d.Of(byKill, byPower, byPower), Bytes: d.Count(1, 300)}
+				return schedule.Fault{
+					Nodes: d.OneNode(),
+					For:   d.Between(2*time.Second, 6*time.Second),
+					Mode:  d.Of(byKill, byPower, byPower),
+					Bytes: d.Count(1, 300),
+				}
 			},
 			inject: crashInRecovery,
 		},
@@ -140,15 +156,41 @@ func drawEvent(d *schedule.Drawer) *schedule.Event {
 		return drawHostCall(d)
 	}
 	kinds := []kind{
-		{"sync", "", 200}, {"write", journalFile, 200}, {"write", logFile, 100}, {"write", "", 30}, {"sync-directory", "", 4}, {"rename", "", 4}, {"rename", "snapshots", 2}, {"create", "snapshots", 6},
-		{"remove", "snapshots", 4}, {"truncate", "", 3}, {"sync", "snapshots", 4}, {"sync", "identity", 3}, {"write", "identity", 2}, {"rename", "identity", 1},
-		{"sync", "node.json", 8}, {"write", "node.json", 6}, {"rename", "node.json", 5},
-		{cluster.OnLog, "leads the shard", 1}, {cluster.OnLog, "compacting logs", 2}, {cluster.OnLog, "starting snapshot", 3}, {cluster.OnLog, "snapshot complete", 2}, {cluster.OnLog, "creating new snapshot", 2},
-		{cluster.OnLog, "installing snapshot", 1}, {cluster.OnLog, "copied to local snapshot", 1}, {cluster.OnLog, "Installed remote snapshot", 1}, {cluster.OnLog, "clearing log suffix", 1}, {cluster.OnLog, "entering candidate state", 2},
+		{"sync", "", 200},
+		{"write", journalFile, 200},
+		{"write", logFile, 100},
+		{"write", "", 30},
+		{"sync-directory", "", 4},
+		{"rename", "", 4},
+		{"rename", "snapshots", 2},
+		{"create", "snapshots", 6},
+		{"remove", "snapshots", 4},
+		{"truncate", "", 3},
+		{"sync", "snapshots", 4},
+		{"sync", "identity", 3},
+		{"write", "identity", 2},
+		{"rename", "identity", 1},
+		{"sync", "node.json", 8},
+		{"write", "node.json", 6},
+		{"rename", "node.json", 5},
+		{cluster.OnLog, "leads the shard", 1},
+		{cluster.OnLog, "compacting logs", 2},
+		{cluster.OnLog, "starting snapshot", 3},
+		{cluster.OnLog, "snapshot complete", 2},
+		{cluster.OnLog, "creating new snapshot", 2},
+		{cluster.OnLog, "installing snapshot", 1},
+		{cluster.OnLog, "copied to local snapshot", 1},
+		{cluster.OnLog, "Installed remote snapshot", 1},
+		{cluster.OnLog, "clearing log suffix", 1},
+		{cluster.OnLog, "entering candidate state", 2},
 		// just before and after a commit is durable
-		{"write", journalFile, 20}, {"sync", journalFile, 40}, {"sync", journalFile, 500},
+		{"write", journalFile, 20},
+		{"sync", journalFile, 40},
+		{"sync", journalFile, 500},
 		// a checkpoint or a vote
-		{"write", logFile, 20}, {"sync", logFile, 10}, {"sync", logFile, 100},
+		{"write", logFile, 20},
+		{"sync", logFile, 10},
+		{"sync", logFile, 100},
 	}
 	k := kinds[d.IntN(len(kinds))]
 	e := &schedule.Event{Kind: k.kind, Match: k.match, Count: 1 + d.IntN(k.most)}
@@ -174,12 +216,33 @@ type hostCall struct {
 // hostCalls lists the system calls that a simulated node makes.
 func hostCalls() []hostCall {
 	return []hostCall{
-		{"args_get", 1}, {"fd_prestat_get", 2}, {"fd_prestat_dir_name", 1}, {"socket_listen", 2}, {"random_get", 40},
-		{"clock_time_get", 50000}, {"poll_oneoff", 5000},
-		{"path_open", 20}, {"path_filestat_get", 20}, {"path_create_directory", 3}, {"path_rename", 3}, {"path_unlink_file", 4}, {"path_remove_directory", 3},
-		{"fd_fdstat_get", 20}, {"fd_fdstat_set_flags", 20}, {"fd_filestat_get", 10}, {"fd_filestat_set_size", 3}, {"fd_readdir", 10},
-		{"fd_pread", 40}, {"fd_pwrite", 400}, {"fd_sync", 200}, {"fd_read", 4000}, {"fd_write", 4000}, {"fd_close", 40},
-		{"sock_accept", 30}, {"socket_dial", 30}, {"socket_connected", 30},
+		{"args_get", 1},
+		{"fd_prestat_get", 2},
+		{"fd_prestat_dir_name", 1},
+		{"socket_listen", 2},
+		{"random_get", 40},
+		{"clock_time_get", 50000},
+		{"poll_oneoff", 5000},
+		{"path_open", 20},
+		{"path_filestat_get", 20},
+		{"path_create_directory", 3},
+		{"path_rename", 3},
+		{"path_unlink_file", 4},
+		{"path_remove_directory", 3},
+		{"fd_fdstat_get", 20},
+		{"fd_fdstat_set_flags", 20},
+		{"fd_filestat_get", 10},
+		{"fd_filestat_set_size", 3},
+		{"fd_readdir", 10},
+		{"fd_pread", 40},
+		{"fd_pwrite", 400},
+		{"fd_sync", 200},
+		{"fd_read", 4000},
+		{"fd_write", 4000},
+		{"fd_close", 40},
+		{"sock_accept", 30},
+		{"socket_dial", 30},
+		{"socket_connected", 30},
 	}
 }
 
@@ -190,7 +253,11 @@ func drawDiskCallAfterMessage(d *schedule.Drawer) *schedule.Event {
 	e, file := drawMessage(d), drawLogFile(d)
 	if d.IntN(3) == 0 { // the term and the vote are stored one after the other
 		file = logFile
-		e = &schedule.Event{Kind: cluster.OnWire, Match: d.Of(tap.VoteAsked.Sender(), tap.VoteAsked.Receiver(), tap.VoteAsked.Receiver()), Count: 1}
+		e = &schedule.Event{
+			Kind:  cluster.OnWire,
+			Match: d.Of(tap.VoteAsked.Sender(), tap.VoteAsked.Receiver(), tap.VoteAsked.Receiver()),
+			Count: 1,
+		}
 	}
 	e.Then = &schedule.Event{Kind: d.Of("sync", "sync", "write"), Match: file, Count: 1 + d.IntN(5)}
 	if e.Match == tap.SnapshotSent.Receiver() || d.IntN(6) == 0 {
@@ -201,7 +268,9 @@ func drawDiskCallAfterMessage(d *schedule.Drawer) *schedule.Event {
 
 func crashLoop(inj *injection) func() {
 	var up func()
-	stop := inj.Timeline.Repeat(func() time.Duration { return time.Duration(100+inj.draw.IntN(2500)) * time.Millisecond }, func() {
+	stop := inj.Timeline.Repeat(func() time.Duration {
+		return time.Duration(100+inj.draw.IntN(2500)) * time.Millisecond
+	}, func() {
 		if up != nil {
 			up()
 			up = nil
@@ -229,10 +298,11 @@ func crashInRecovery(inj *injection) func() {
 			return
 		}
 		for _, n := range inj.nodes {
-			c.on(schedule.Event{Kind: cluster.AnyDiskCall, Node: n.Name, Count: int(inj.fault.Bytes)}, func(*cluster.Node) {
-				inj.Journal.Reach("crash in recovery")
-				c.began(inj.crashAs(inj.fault.Mode, []*cluster.Node{n}))
-			})
+			c.on(schedule.Event{Kind: cluster.AnyDiskCall, Node: n.Name, Count: int(inj.fault.Bytes)},
+				func(*cluster.Node) {
+					inj.Journal.Reach("crash in recovery")
+					c.began(inj.crashAs(inj.fault.Mode, []*cluster.Node{n}))
+				})
 		}
 	})
 	return c.end

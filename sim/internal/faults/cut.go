@@ -30,7 +30,9 @@ func (inj *injection) amongNodes(covers func(a, b *vnet.Host) bool) func(a, b *v
 
 // degrade applies change to the links selected by covers, until end is called. effect reads a
 // counter of a link. The fault counts as effective if that counter has grown on any of the links.
-func (inj *injection) degrade(covers func(a, b *vnet.Host) bool, change func(*vnet.Conditions), effect func(*vnet.Link) int64) (end func()) {
+func (inj *injection) degrade(
+	covers func(a, b *vnet.Host) bool, change func(*vnet.Conditions), effect func(*vnet.Link) int64,
+) (end func()) {
 	var links []*vnet.Link
 	for _, a := range inj.Network.Hosts() {
 		for _, b := range inj.Network.Hosts() {
@@ -59,7 +61,7 @@ func (inj *injection) cut(covers func(a, b *vnet.Host) bool) (end func()) {
 // links that lead into the group (mode "in"), or both (any other mode).
 func crossing(group map[*vnet.Host]bool, mode string) func(a, b *vnet.Host) bool {
 	return func(a, b *vnet.Host) bool {
-		return mode != "in" && group[a] && !group[b] || mode != "out" && group[b] && !group[a]
+		return (mode != "in" && group[a] && !group[b]) || (mode != "out" && group[b] && !group[a])
 	}
 }
 
@@ -93,7 +95,7 @@ func cutFaults() map[string]class {
 			inject: func(inj *injection) func() {
 				group, covers := hostsOf(inj.nodes), crossing(hostsOf(inj.nodes), inj.fault.Mode)
 				return inj.cut(func(a, b *vnet.Host) bool {
-					return (group[a] && b == inj.Clients.Host || group[b] && a == inj.Clients.Host) && covers(a, b)
+					return ((group[a] && b == inj.Clients.Host) || (group[b] && a == inj.Clients.Host)) && covers(a, b)
 				})
 			},
 		},
@@ -105,7 +107,8 @@ func cutFaults() map[string]class {
 			},
 		},
 		"ring": {
-			line: "each node reaches a majority, but no two nodes reach the same one. With three or four nodes, two of them cannot reach each other, and which two changes",
+			line: "each node reaches a majority, but no two nodes reach the same one. With three or four nodes, " +
+				"two of them cannot reach each other, and which two changes",
 			tier: Tolerated, draw: whole, inject: ring,
 		},
 		"thirds": {
@@ -120,7 +123,8 @@ func cutFaults() map[string]class {
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				f := one(d)
-				f.For, f.Amount = d.Between(time.Second, 12*time.Second), time.Duration(d.Between(20*time.Millisecond, 2*time.Second)).Seconds()
+				f.For = d.Between(time.Second, 12*time.Second)
+				f.Amount = time.Duration(d.Between(20*time.Millisecond, 2*time.Second)).Seconds()
 				return f
 			},
 			inject: flapping,
@@ -145,14 +149,18 @@ func ring(inj *injection) func() {
 			return min(distance, n-distance) > n/4
 		})
 	}
-	return inj.renew(func() time.Duration { return time.Duration(200+inj.draw.IntN(2000)) * time.Millisecond }, func() func() {
+	return inj.renew(func() time.Duration {
+		return time.Duration(200+inj.draw.IntN(2000)) * time.Millisecond
+	}, func() func() {
 		return inj.cutByPlace(func(a, b, _ int) bool { return min(a, b) == 0 && max(a, b) == 1 })
 	})
 }
 
 func flapping(inj *injection) func() {
 	isCut := false
-	return inj.renew(func() time.Duration { return seconds(inj.fault.Amount * (0.5 + inj.draw.Float64())) }, func() func() {
+	return inj.renew(func() time.Duration {
+		return seconds(inj.fault.Amount * (0.5 + inj.draw.Float64()))
+	}, func() func() {
 		if isCut = !isCut; !isCut {
 			return nil
 		}

@@ -18,31 +18,46 @@ import (
 // shard is ever damaged. The node must refuse to serve, and the checks then ignore it.
 func damageFaults() map[string]class {
 	draw := func(d *schedule.Drawer) schedule.Fault {
-		return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 4*time.Second), Amount: d.Float64(), Mode: d.Of(logFile, logFile, journalFile, journalFile, "snapshots", "identity.json", nodeRecord, "")}
+		return schedule.Fault{
+			Nodes:  d.OneNode(),
+			For:    d.Between(100*time.Millisecond, 4*time.Second),
+			Amount: d.Float64(),
+			Mode:   d.Of(logFile, logFile, journalFile, journalFile, "snapshots", "identity.json", nodeRecord, ""),
+		}
 	}
 	// atRest returns a class that crashes a node, damages its disk, and starts the node again.
 	atRest := func(line string, tier Tier, damage func(n *cluster.Node, inj *injection) string) class {
-		return class{line: line, tier: tier, draw: draw, inject: func(inj *injection) func() { return inj.damageWhileDown(damage) }}
+		return class{
+			line:   line,
+			tier:   tier,
+			draw:   draw,
+			inject: func(inj *injection) func() { return inj.damageWhileDown(damage) },
+		}
 	}
 	all := map[string]class{
-		"bit-flip":    atRest("one bit of a file changes while the node is down", Detectable, flipBit),
-		"record-flip": atRest("one bit of node.json, which names the node's cluster and its replicas, changes while the node is down", Detectable, flipRecord),
-		"truncation": atRest("the end of a file is lost while the node is down", Detectable, func(n *cluster.Node, inj *injection) string {
-			e, ok := pickFile(n, inj)
-			if !ok || !n.Disk.Cut(e.Name, int64(inj.fault.Amount*float64(e.Size))) {
-				return ""
-			}
-			return e.Name + " truncated"
-		}),
-		"vanished-file": atRest("a file is missing when the node starts again", Detectable, func(n *cluster.Node, inj *injection) string {
-			e, ok := pickFile(n, inj)
-			if !ok || !n.Disk.Vanish(e.Name) {
-				return ""
-			}
-			return e.Name + " gone"
-		}),
+		"bit-flip": atRest("one bit of a file changes while the node is down", Detectable, flipBit),
+		"record-flip": atRest(
+			"one bit of node.json, which names the node's cluster and its replicas, changes while the node is down",
+			Detectable, flipRecord),
+		"truncation": atRest("the end of a file is lost while the node is down", Detectable,
+			func(n *cluster.Node, inj *injection) string {
+				e, ok := pickFile(n, inj)
+				if !ok || !n.Disk.Cut(e.Name, int64(inj.fault.Amount*float64(e.Size))) {
+					return ""
+				}
+				return e.Name + " truncated"
+			}),
+		"vanished-file": atRest("a file is missing when the node starts again", Detectable,
+			func(n *cluster.Node, inj *injection) string {
+				e, ok := pickFile(n, inj)
+				if !ok || !n.Disk.Vanish(e.Name) {
+					return ""
+				}
+				return e.Name + " gone"
+			}),
 		"wiped-disk": {
-			line: "a node comes back with an empty disk and its old name: its old replicas must not take part again, and the cluster gives it new ones",
+			line: "a node comes back with an empty disk and its old name: its old replicas must not take part again, " +
+				"and the cluster gives it new ones",
 			tier: Detectable, draw: draw, inject: wipe,
 		},
 		"swapped-disks": {
@@ -67,16 +82,26 @@ func damageFaults() map[string]class {
 			line: "a disk reports that a " + what.String() + " succeeded but keeps nothing of it; then the power fails",
 			tier: Beyond,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 5*time.Second), Amount: []float64{0.1, 1}[d.IntN(2)]}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(100*time.Millisecond, 5*time.Second),
+					Amount: []float64{0.1, 1}[d.IntN(2)],
+				}
 			},
 			inject: func(inj *injection) func() { return inj.fakeSuccess(what) },
 		}
 	}
 	all["misdirected-write"] = class{
-		line: "a write goes to a wrong place in its file and overwrites what is there; then the power fails, and the node reads the damaged file",
+		line: "a write goes to a wrong place in its file and overwrites what is there; then the power fails, " +
+			"and the node reads the damaged file",
 		tier: Beyond,
 		draw: func(d *schedule.Drawer) schedule.Fault {
-			return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 5*time.Second), Mode: d.Of(logFile, journalFile, ""), Bytes: 1 + int64(d.IntN(20))}
+			return schedule.Fault{
+				Nodes: d.OneNode(),
+				For:   d.Between(100*time.Millisecond, 5*time.Second),
+				Mode:  d.Of(logFile, journalFile, ""),
+				Bytes: 1 + int64(d.IntN(20)),
+			}
 		},
 		inject: misdirect,
 	}
@@ -193,7 +218,8 @@ func wipe(inj *injection) func() {
 }
 
 func swapDisks(inj *injection) func() {
-	if len(inj.nodes) < 2 || inj.nodes[0] == inj.nodes[1] || inj.nodes[0].HasLostDisk() || inj.nodes[1].HasLostDisk() || inj.nodes[0].Swapped || inj.nodes[1].Swapped {
+	if len(inj.nodes) < 2 || inj.nodes[0] == inj.nodes[1] || inj.nodes[0].HasLostDisk() || inj.nodes[1].HasLostDisk() ||
+		inj.nodes[0].Swapped || inj.nodes[1].Swapped {
 		return nil
 	}
 	a, b := inj.nodes[0], inj.nodes[1]
@@ -245,7 +271,8 @@ func (inj *injection) failSilently(call func(*cluster.Node, disk.Call) (disk.Ver
 	inj.nodes = []*cluster.Node{n}
 	stop := inj.failCalls(func(c disk.Call) (disk.Verdict, bool) {
 		if !n.BeyondRaft && !inj.Topology.MayLoseDisk(n) {
-			return disk.Verdict{}, false // check again, because another node may have lost its disk since the fault began
+			// check again, because another node may have lost its disk since the fault began
+			return disk.Verdict{}, false
 		}
 		v, decided := call(n, c)
 		n.BeyondRaft = n.BeyondRaft || decided
@@ -296,7 +323,8 @@ const wipedFirstNode = "wiped-first-node"
 
 func creationFaults() map[string]class {
 	return map[string]class{wipedFirstNode: {
-		line: "the first node comes back with an empty disk, cut off from the others: first with only itself in --join, then with all, while an administrator repeats 'cluster init'",
+		line: "the first node comes back with an empty disk, cut off from the others: " +
+			"first with only itself in --join, then with all, while an administrator repeats 'cluster init'",
 		tier: Detectable,
 		draw: func(d *schedule.Drawer) schedule.Fault {
 			return schedule.Fault{For: d.Between(6*time.Second, 15*time.Second)}
@@ -307,8 +335,10 @@ func creationFaults() map[string]class {
 
 func wipeFirstNode(inj *injection) (end func()) {
 	inj.nodes = inj.Topology.Founders()[:1]
-	if admin := inj.Clients.InitClient; len(inj.Topology.Leaders) == 0 || admin != nil && !admin.Done {
-		return nil // a pending 'cluster init' could reach the wiped node, whose --join names only itself, and rightly create a second cluster
+	if admin := inj.Clients.InitClient; len(inj.Topology.Leaders) == 0 || (admin != nil && !admin.Done) {
+		// a pending 'cluster init' could reach the wiped node, whose --join names only itself, and
+		// rightly create a second cluster
+		return nil
 	}
 	start := wipe(inj)
 	if start == nil {
@@ -324,7 +354,8 @@ func wipeFirstNode(inj *injection) (end func()) {
 	})
 	steps.after(time.Duration(inj.fault.For)/2, func() {
 		correctJoin()
-		inj.Clients.Start(inj.Clients.Host, n.Endpoint, "-action", "init", "-for", time.Duration(inj.fault.For).String())
+		inj.Clients.Start(inj.Clients.Host, n.Endpoint, "-action", "init", "-for",
+			time.Duration(inj.fault.For).String())
 	})
 	return steps.end
 }

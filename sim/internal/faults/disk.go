@@ -16,7 +16,11 @@ func diskFaults() map[string]class {
 		return class{
 			line: line, tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(50*time.Millisecond, 6*time.Second), Amount: []float64{0.02, 0.2, 1}[d.IntN(3)]}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(50*time.Millisecond, 6*time.Second),
+					Amount: []float64{0.02, 0.2, 1}[d.IntN(3)],
+				}
 			},
 			inject: func(inj *injection) func() { return inj.failCalls(call(inj)) },
 		}
@@ -26,7 +30,12 @@ func diskFaults() map[string]class {
 			line: "each sync takes longer, by 2 ms to 1 s; or each read or each write, by up to a tenth of that",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				f := schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 15*time.Second), Amount: time.Duration(d.Between(2*time.Millisecond, time.Second)).Seconds(), Mode: d.Of("sync", "sync", "read", "write")}
+				f := schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(time.Second, 15*time.Second),
+					Amount: time.Duration(d.Between(2*time.Millisecond, time.Second)).Seconds(),
+					Mode:   d.Of("sync", "sync", "read", "write"),
+				}
 				if f.Mode != "sync" {
 					f.Amount /= 10 // reads and writes are much more frequent than syncs
 				}
@@ -39,16 +48,27 @@ func diskFaults() map[string]class {
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				hangs := d.Between(500*time.Millisecond, 20*time.Second)
-				return schedule.Fault{Nodes: d.OneNode(), For: hangs, Amount: time.Duration(hangs).Seconds(), Mode: d.Of("sync", "sync", "write", "read")}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    hangs,
+					Amount: time.Duration(hangs).Seconds(),
+					Mode:   d.Of("sync", "sync", "write", "read"),
+				}
 			},
 			inject: diskStall,
 		},
 		"stall-cut": {
-			line: "a leader's sync hangs while it is cut off from the other nodes, but not from clients. It loses the leadership while it has entries that are not synced",
+			line: "a leader's sync hangs while it is cut off from the other nodes, but not from clients. " +
+				"It loses the leadership while it has entries that are not synced",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				hangs := d.Between(time.Second, 12*time.Second)
-				return schedule.Fault{Nodes: []string{"leader:" + d.ShardName()}, For: hangs, Amount: time.Duration(hangs).Seconds() * (0.7 + 0.5*d.Float64()), Mode: "sync"}
+				return schedule.Fault{
+					Nodes:  []string{"leader:" + d.ShardName()},
+					For:    hangs,
+					Amount: time.Duration(hangs).Seconds() * (0.7 + 0.5*d.Float64()),
+					Mode:   "sync",
+				}
 			},
 			inject: func(inj *injection) func() {
 				heal := inj.isolate(inj.nodes, "both")
@@ -56,40 +76,51 @@ func diskFaults() map[string]class {
 			},
 		},
 		"sync-error": {
-			line: "one sync fails with EIO. In some cases a later sync saves the data; in others later syncs succeed, but the data is lost, as on Linux (known as fsyncgate)",
+			line: "one sync fails with EIO. In some cases a later sync saves the data; " +
+				"in others later syncs succeed, but the data is lost, as on Linux (known as fsyncgate)",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 8*time.Second), Mode: d.Of("forgotten", "kept"), Bytes: 1 + int64(d.IntN(20))}
+				return schedule.Fault{
+					Nodes: d.OneNode(),
+					For:   d.Between(100*time.Millisecond, 8*time.Second),
+					Mode:  d.Of("forgotten", "kept"),
+					Bytes: 1 + int64(d.IntN(20)),
+				}
 			},
 			inject: syncError,
 		},
-		"write-error": failing("writes fail with EIO; a part of the data may have been written", func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
-			return func(c disk.Call) (disk.Verdict, bool) {
-				if c.Kind != disk.Write || inj.draw.Float64() >= inj.fault.Amount {
-					return disk.Verdict{}, false
+		"write-error": failing("writes fail with EIO; a part of the data may have been written",
+			func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
+				return func(c disk.Call) (disk.Verdict, bool) {
+					if c.Kind != disk.Write || inj.draw.Float64() >= inj.fault.Amount {
+						return disk.Verdict{}, false
+					}
+					return disk.Verdict{Errno: disk.EIO, Partial: inj.draw.IntN(c.Bytes + 1)}, true
 				}
-				return disk.Verdict{Errno: disk.EIO, Partial: inj.draw.IntN(c.Bytes + 1)}, true
-			}
-		}),
+			}),
 		"read-error": failing("reads fail with EIO", func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
 			return func(c disk.Call) (disk.Verdict, bool) {
 				return disk.Verdict{Errno: disk.EIO}, c.Kind == disk.Read && inj.draw.Float64() < inj.fault.Amount
 			}
 		}),
-		"name-error": failing("files cannot be created, renamed or removed: EIO", func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
-			return func(c disk.Call) (disk.Verdict, bool) {
-				name := c.Kind == disk.Create || c.Kind == disk.Rename || c.Kind == disk.Remove || c.Kind == disk.SyncDirectory
-				return disk.Verdict{Errno: disk.EIO}, name && inj.draw.Float64() < inj.fault.Amount
-			}
-		}),
-		"short-io": failing("reads and writes handle fewer bytes than requested and report the smaller number", func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
-			return func(c disk.Call) (disk.Verdict, bool) {
-				if c.Kind != disk.Read && c.Kind != disk.Write || c.Bytes < 2 || inj.draw.Float64() >= inj.fault.Amount {
-					return disk.Verdict{}, false
+		"name-error": failing("files cannot be created, renamed or removed: EIO",
+			func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
+				return func(c disk.Call) (disk.Verdict, bool) {
+					name := c.Kind == disk.Create || c.Kind == disk.Rename || c.Kind == disk.Remove ||
+						c.Kind == disk.SyncDirectory
+					return disk.Verdict{Errno: disk.EIO}, name && inj.draw.Float64() < inj.fault.Amount
 				}
-				return disk.Verdict{Short: 1 + inj.draw.IntN(c.Bytes-1)}, true
-			}
-		}),
+			}),
+		"short-io": failing("reads and writes handle fewer bytes than requested and report the smaller number",
+			func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
+				return func(c disk.Call) (disk.Verdict, bool) {
+					if (c.Kind != disk.Read && c.Kind != disk.Write) || c.Bytes < 2 ||
+						inj.draw.Float64() >= inj.fault.Amount {
+						return disk.Verdict{}, false
+					}
+					return disk.Verdict{Short: 1 + inj.draw.IntN(c.Bytes-1)}, true
+				}
+			}),
 		"disk-full": {
 			line: "a disk is full or almost full for a while: ENOSPC",
 			tier: Tolerated, lasts: true,
@@ -98,7 +129,11 @@ func diskFaults() map[string]class {
 				if d.IntN(2) == 0 {
 					nodes = []string{"leader:" + d.ShardName()}
 				}
-				return schedule.Fault{Nodes: nodes, For: d.Between(500*time.Millisecond, 12*time.Second), Bytes: d.Count(1, 200_000)}
+				return schedule.Fault{
+					Nodes: nodes,
+					For:   d.Between(500*time.Millisecond, 12*time.Second),
+					Bytes: d.Count(1, 200_000),
+				}
 			},
 			inject: diskFull,
 		},
@@ -126,13 +161,16 @@ func (inj *injection) failCalls(call func(disk.Call) (disk.Verdict, bool)) (end 
 func (inj *injection) delayCalls(delay func(disk.Kind) time.Duration) (end func()) {
 	var ends []func()
 	for _, n := range inj.nodes {
-		ends = append(ends, inj.Rules.AddDisk(&cluster.DiskRule{Node: n, Delay: func(kind disk.Kind, _ string, _ int) time.Duration {
-			d := delay(kind)
-			if d > 0 {
-				inj.countEffect()
-			}
-			return d
-		}}))
+		ends = append(ends, inj.Rules.AddDisk(&cluster.DiskRule{
+			Node: n,
+			Delay: func(kind disk.Kind, _ string, _ int) time.Duration {
+				d := delay(kind)
+				if d > 0 {
+					inj.countEffect()
+				}
+				return d
+			},
+		}))
 	}
 	return allOf(ends)
 }

@@ -40,8 +40,11 @@ func DrawAimed(d *schedule.Drawer) []schedule.Fault {
 	case draw < 5 && p.Frequent:
 		return drawUnreliableProtocol(d, p)
 	case draw > 9:
-		if on := drawHeldRequest(d); on != nil { // kill the request's sender, so that other nodes must complete its work
-			return []schedule.Fault{{ID: "crash-on-event", Mode: byKill, On: on, At: d.Share(0.15, 0.6), For: d.Share(0.02, 0.1), Again: 1}}
+		// kill the request's sender, so that other nodes must complete its work
+		if on := drawHeldRequest(d); on != nil {
+			return []schedule.Fault{
+				{ID: "crash-on-event", Mode: byKill, On: on, At: d.Share(0.15, 0.6), For: d.Share(0.02, 0.1), Again: 1},
+			}
 		}
 	}
 	return drawAtStep(d, p)
@@ -53,7 +56,7 @@ func drawHeldRequest(d *schedule.Drawer) *schedule.Event {
 	var byProtocol [][]steps.Step
 	for _, p := range steps.Protocols() {
 		requests := slices.DeleteFunc(p.Steps, func(s steps.Step) bool { return !s.IsPeerRequest() })
-		isIdle := p.Name == "restore" || p.Name == "transaction" && d.Schedule.Shards == 1
+		isIdle := p.Name == "restore" || (p.Name == "transaction" && d.Schedule.Shards == 1)
 		if len(requests) > 0 && !isIdle && slices.ContainsFunc(p.UsedBy, d.Schedule.Workload.Has) {
 			byProtocol = append(byProtocol, requests)
 		}
@@ -62,7 +65,12 @@ func drawHeldRequest(d *schedule.Drawer) *schedule.Event {
 		return nil
 	}
 	step := oneOf(d, oneOf(d, byProtocol...)...)
-	return &schedule.Event{Kind: cluster.OnStep, Match: step.Name, Count: 1, Hold: d.Between(120*time.Millisecond, 500*time.Millisecond)}
+	return &schedule.Event{
+		Kind:  cluster.OnStep,
+		Match: step.Name,
+		Count: 1,
+		Hold:  d.Between(120*time.Millisecond, 500*time.Millisecond),
+	}
 }
 
 func drawAtStep(d *schedule.Drawer, p steps.Protocol) (list []schedule.Fault) {
@@ -91,8 +99,14 @@ func drawAtStep(d *schedule.Drawer, p steps.Protocol) (list []schedule.Fault) {
 // have certain roles in protocol p, or an administrator's action, which makes a second protocol run
 // at the same time as p.
 func drawAtEvent(d *schedule.Drawer, p steps.Protocol, on schedule.Event) schedule.Fault {
-	f := schedule.Fault{On: &on, Nodes: drawRoles(d, p), For: d.Between(300*time.Millisecond, 3*time.Second), Again: oneOf(d, 0, 0, 1)}
-	f.ID = d.Of("crash-on-event", "crash-on-event", "crash-on-event", "cut-on-event", "cut-on-event", "pause", "stall-on-event", "error-on-event", "transfer-leader", "snapshot", "split")
+	f := schedule.Fault{
+		On:    &on,
+		Nodes: drawRoles(d, p),
+		For:   d.Between(300*time.Millisecond, 3*time.Second),
+		Again: oneOf(d, 0, 0, 1),
+	}
+	f.ID = d.Of("crash-on-event", "crash-on-event", "crash-on-event", "cut-on-event", "cut-on-event", "pause",
+		"stall-on-event", "error-on-event", "transfer-leader", "snapshot", "split")
 	if f.ID == "split" && !d.Schedule.HasFault("split") {
 		f.ID = "pause"
 	}
@@ -117,7 +131,9 @@ func drawAtEvent(d *schedule.Drawer, p steps.Protocol, on schedule.Event) schedu
 // drawRoles returns up to two random roles to which a fault applies. An empty list means the node
 // on which the event occurs.
 func drawRoles(d *schedule.Drawer, p steps.Protocol) (list []string) {
-	roles := slices.Concat(p.Roles(), p.Roles(), []string{"leader:" + eventShard, "follower:" + eventShard, "leader:0", "leader:" + newestShard})
+	roles := slices.Concat(p.Roles(), p.Roles(), []string{
+		"leader:" + eventShard, "follower:" + eventShard, "leader:0", "leader:" + newestShard,
+	})
 	for range oneOf(d, 0, 0, 1, 1, 2) {
 		list = append(list, d.Of(roles...))
 	}

@@ -61,7 +61,8 @@ func sources(t *testing.T, directories ...string) []byte {
 // TestEventsOfFaultsExist: every log line and system call that faults wait for exists. Otherwise
 // the fault would never happen, and nobody would notice.
 func TestEventsOfFaultsExist(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/hashicorp/raft").Output()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}",
+		"github.com/hashicorp/raft").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +90,11 @@ func TestEventsOfFaultsExist(t *testing.T) {
 func TestSeedsAimAtEveryStepAndRole(t *testing.T) {
 	drawn := map[string]bool{}
 	for seed := range uint64(4000) {
-		s := schedule.Draw(seed, schedule.Defaults{Common: CommonClasses(), Topology: DrawTopology, Aimed: DrawAimed}, DrawFault)
+		s := schedule.Draw(seed, schedule.Defaults{
+			Common:   CommonClasses(),
+			Topology: DrawTopology,
+			Aimed:    DrawAimed,
+		}, DrawFault)
 		for _, f := range s.Faults {
 			for _, name := range slices.Concat(f.Nodes, s.Workload.Features, []string{f.ID, f.Mode}) {
 				drawn[name] = true
@@ -112,7 +117,8 @@ func TestSeedsAimAtEveryStepAndRole(t *testing.T) {
 
 // A step with an outdated path would never occur, and its faults would do nothing.
 func TestPathsOfStepsExist(t *testing.T) {
-	text, path := sources(t, "../../../replica", "../../../client/wire", "../../../internal/membership"), regexp.MustCompile(`/v1/(shard|node)\S*`)
+	text := sources(t, "../../../replica", "../../../client/wire", "../../../internal/membership")
+	path := regexp.MustCompile(`/v1/(shard|node)\S*`)
 	for _, step := range steps.All() {
 		if p := path.FindString(step.Signal); p != "" && !bytes.Contains(text, []byte(p+`"`)) {
 			t.Errorf("%s: the peer API has no path %s", step.Name, p)
@@ -125,7 +131,11 @@ func TestOtherFaultsWaitForADelayedCreation(t *testing.T) {
 	const second = schedule.Duration(time.Second)
 	delayed := map[string]int{}
 	for seed := range uint64(2000) {
-		s := schedule.Draw(seed, schedule.Defaults{Classes: ClassesOf(Tolerated), Topology: DrawTopology, Aimed: DrawAimed}, DrawFault)
+		s := schedule.Draw(seed, schedule.Defaults{
+			Classes:  ClassesOf(Tolerated),
+			Topology: DrawTopology,
+			Aimed:    DrawAimed,
+		}, DrawFault)
 		for _, early := range s.Faults {
 			if early.ID != "late-start" && (early.On == nil || !strings.HasPrefix(early.On.Match, steps.Init+":")) {
 				continue

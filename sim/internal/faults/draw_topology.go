@@ -42,8 +42,15 @@ func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 
 func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
 	for range oneOf(d, 1, 2, 3, 5) {
-		f := schedule.Fault{ID: "split", At: d.Share(0.2, 0.85), Mode: d.Of(busyShard, busyShard, newestShard, d.ShardName()), Amount: drawSplitBy(d), For: actionTime}
-		if on := drawHeldRequest(d); on != nil && d.IntN(2) == 0 { // the delayed request arrives after its shard has split
+		f := schedule.Fault{
+			ID:     "split",
+			At:     d.Share(0.2, 0.85),
+			Mode:   d.Of(busyShard, busyShard, newestShard, d.ShardName()),
+			Amount: drawSplitBy(d),
+			For:    actionTime,
+		}
+		// the delayed request arrives after its shard has split
+		if on := drawHeldRequest(d); on != nil && d.IntN(2) == 0 {
 			f.On, f.Mode, f.At = on, eventShard, d.Share(0.2, 0.7)
 			list = append(list, f)
 			continue
@@ -53,7 +60,12 @@ func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
 		case 0: // request both splits at once, because a router refuses the second as soon as it knows of the first
 			list = append(list, f)
 		case 1, 2: // a node misses the split and continues with its old slot table
-			list = append(list, schedule.Fault{ID: d.Of("isolate", "kill"), At: f.At - d.Share(0, 0.03), For: d.Share(0.1, 0.25), Nodes: []string{"follower:" + f.Mode}})
+			list = append(list, schedule.Fault{
+				ID:    d.Of("isolate", "kill"),
+				At:    f.At - d.Share(0, 0.03),
+				For:   d.Share(0.1, 0.25),
+				Nodes: []string{"follower:" + f.Mode},
+			})
 		}
 	}
 	return list
@@ -62,7 +74,11 @@ func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
 func drawNewNodes(d *schedule.Drawer, count int, latest float64) (list []schedule.Fault) {
 	d.Schedule.Spares = max(d.Schedule.Spares, count)
 	for i := range d.Schedule.Spares {
-		list = append(list, schedule.Fault{ID: "new-node", At: d.Share(0.05, latest), Nodes: []string{schedule.NodeName(d.Schedule.Nodes + i)}})
+		list = append(list, schedule.Fault{
+			ID:    "new-node",
+			At:    d.Share(0.05, latest),
+			Nodes: []string{schedule.NodeName(d.Schedule.Nodes + i)},
+		})
 	}
 	return list
 }
@@ -99,19 +115,41 @@ func drawRestartsFromSnapshots(d *schedule.Drawer) (list []schedule.Fault) {
 	const step = schedule.Duration(300 * time.Millisecond)
 	for range oneOf(d, 1, 2, 3) {
 		at, shard := d.Share(0.25, 0.8), d.Of(d.ShardName(), newestShard)
-		restart := schedule.Fault{ID: d.Of(byKill, byPower), At: at + step, For: step / 6, Nodes: []string{d.Of("follower:", "follower:", "shard:") + shard}}
+		restart := schedule.Fault{
+			ID:    d.Of(byKill, byPower),
+			At:    at + step,
+			For:   step / 6,
+			Nodes: []string{d.Of("follower:", "follower:", "shard:") + shard},
+		}
 		if d.IntN(2) == 0 {
-			restart = schedule.Fault{ID: "left-behind", At: max(0, at-2*step), For: 5 * step, Nodes: []string{"follower:" + shard}}
+			restart = schedule.Fault{
+				ID:    "left-behind",
+				At:    max(0, at-2*step),
+				For:   5 * step,
+				Nodes: []string{"follower:" + shard},
+			}
 		}
 		list = append(list, schedule.Fault{ID: "snapshot", At: at, Mode: shard, For: actionTime}, restart,
-			schedule.Fault{ID: "transfer-leader", At: at + 5*step, Mode: shard, Nodes: []string{"snapshot-receiver"}, For: actionTime})
+			schedule.Fault{
+				ID:    "transfer-leader",
+				At:    at + 5*step,
+				Mode:  shard,
+				Nodes: []string{"snapshot-receiver"},
+				For:   actionTime,
+			})
 	}
 	return list
 }
 
 func drawHandovers(d *schedule.Drawer) (list []schedule.Fault) {
 	for range oneOf(d, 2, 4, 8) {
-		list = append(list, schedule.Fault{ID: "transfer-leader", At: d.Share(0.15, 0.95), Mode: busyShard, Nodes: oneOf(d, nil, []string{d.NodeName()}), For: actionTime})
+		list = append(list, schedule.Fault{
+			ID:    "transfer-leader",
+			At:    d.Share(0.15, 0.95),
+			Mode:  busyShard,
+			Nodes: oneOf(d, nil, []string{d.NodeName()}),
+			For:   actionTime,
+		})
 	}
 	return list
 }
@@ -131,7 +169,9 @@ func drawSequences(s *schedule.Schedule, actions []schedule.Fault) []schedule.Fa
 	case s.Core && (s.Workload.Has(workload.FeatureEvents) || s.Workload.Has("watches")):
 		// The isolation lasts beyond the schedule's duration, because an isolated replica ends its
 		// watches only after 10 s.
-		return []schedule.Fault{{ID: "isolate", Mode: "both", Nodes: []string{d.NodeName()}, At: d.Share(0.6, 0.7), For: s.Duration}}
+		return []schedule.Fault{
+			{ID: "isolate", Mode: "both", Nodes: []string{d.NodeName()}, At: d.Share(0.6, 0.7), For: s.Duration},
+		}
 	case hasManyReads && d.IntN(3) > 0, d.IntN(10) == 0:
 		s.Workload.Bound = s.Nodes // bind a client to each node, because unbound clients avoid a node that is cut off
 		return oneOf(d, drawDeposedLeaders, drawDeposedLeaders, drawLongIsolation)(d)
@@ -168,5 +208,9 @@ func drawLongIsolation(d *schedule.Drawer) []schedule.Fault {
 // thus loses that replica and later gets another replica of the same shard.
 func drawReturningReplica(d *schedule.Drawer) []schedule.Fault {
 	made := &schedule.Event{Kind: cluster.OnLog, Match: "made a replica of a shard"}
-	return append(drawNewNodes(d, 1, 0.2), schedule.Fault{ID: "drain", On: made, For: d.Between(200*time.Millisecond, 2*time.Second)})
+	return append(drawNewNodes(d, 1, 0.2), schedule.Fault{
+		ID:  "drain",
+		On:  made,
+		For: d.Between(200*time.Millisecond, 2*time.Second),
+	})
 }

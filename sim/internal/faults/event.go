@@ -17,21 +17,27 @@ import (
 func eventFaults() map[string]class {
 	return map[string]class{
 		"error-on-event": {
-			line: "a disk fails for a short time (EIO or ENOSPC), beginning with a rare event, such as a truncation, the installation of a snapshot, an election, or a Raft message after which the node stores something",
+			line: "a disk fails for a short time (EIO or ENOSPC), beginning with a rare event, such as a truncation, " +
+				"the installation of a snapshot, an election, or a Raft message after which the node stores something",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				on := drawDiskEvent(d)
 				if d.IntN(3) == 0 {
 					on = drawMessage(d) // the disk fails while the node stores something in response to this message
 				}
-				return schedule.Fault{On: on, For: d.Between(20*time.Millisecond, 3*time.Second), Mode: d.Of("write", "write", "sync", "read", "space")}
+				return schedule.Fault{
+					On:   on,
+					For:  d.Between(20*time.Millisecond, 3*time.Second),
+					Mode: d.Of("write", "write", "sync", "read", "space"),
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.failCalls(func(c disk.Call) (disk.Verdict, bool) { return failsAs(inj.fault.Mode, c) })
 			},
 		},
 		"stall-on-event": {
-			line: "one sync or read takes seconds, right after a rare event, such as an election, a vote or the arrival of a snapshot",
+			line: "one sync or read takes seconds, right after a rare event, such as an election, " +
+				"a vote or the arrival of a snapshot",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				hangs := d.Between(100*time.Millisecond, 8*time.Second)
@@ -39,18 +45,38 @@ func eventFaults() map[string]class {
 				if d.IntN(2) == 0 {
 					on = drawMessage(d)
 				}
-				return schedule.Fault{On: on, For: hangs, Amount: time.Duration(hangs).Seconds(), Mode: d.Of("sync", "sync", "sync", "read")}
+				return schedule.Fault{
+					On:     on,
+					For:    hangs,
+					Amount: time.Duration(hangs).Seconds(),
+					Mode:   d.Of("sync", "sync", "sync", "read"),
+				}
 			},
 			inject: diskStall,
 		},
 		"cut-on-event": {
-			line: "a node is cut off from the other nodes at the moment when it sends or receives a certain Raft message, such as a vote or the first message of a new leader. In some cases the next leaders are cut off too",
+			line: "a node is cut off from the other nodes at the moment when it sends or receives a certain Raft " +
+				"message, such as a vote or the first message of a new leader. In some cases the next leaders " +
+				"are cut off too",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				if d.IntN(4) == 0 {
-					return schedule.Fault{On: &schedule.Event{Kind: cluster.OnWire, Match: tap.EntriesTaken.Receiver(), Count: int(d.Count(1, 200))}, For: d.Between(4*time.Second, 10*time.Second), Mode: inARow}
+					return schedule.Fault{
+						On: &schedule.Event{
+							Kind:  cluster.OnWire,
+							Match: tap.EntriesTaken.Receiver(),
+							Count: int(d.Count(1, 200)),
+						},
+						For:  d.Between(4*time.Second, 10*time.Second),
+						Mode: inARow,
+					}
 				}
-				return schedule.Fault{On: drawMessage(d), Again: d.IntN(3), For: d.Between(200*time.Millisecond, 8*time.Second), Mode: d.Of("both", "out", "in")}
+				return schedule.Fault{
+					On:    drawMessage(d),
+					Again: d.IntN(3),
+					For:   d.Between(200*time.Millisecond, 8*time.Second),
+					Mode:  d.Of("both", "out", "in"),
+				}
 			},
 			inject: func(inj *injection) func() {
 				if inj.fault.Mode == inARow && len(inj.nodes) > 0 {
@@ -60,27 +86,42 @@ func eventFaults() map[string]class {
 			},
 		},
 		"transfer-cut": {
-			line: "an administrator transfers the leadership of a shard, and the old leader is cut off from the other nodes just after its last message to the new one (TimeoutNow)",
+			line: "an administrator transfers the leadership of a shard, and the old leader is cut off from the " +
+				"other nodes just after its last message to the new one (TimeoutNow)",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				shard := d.ShardName()
-				return schedule.Fault{Nodes: []string{"leader:" + shard}, Mode: shard, For: d.Between(time.Second, 8*time.Second), Amount: time.Duration(d.Between(20*time.Microsecond, 300*time.Millisecond)).Seconds()}
+				return schedule.Fault{
+					Nodes:  []string{"leader:" + shard},
+					Mode:   shard,
+					For:    d.Between(time.Second, 8*time.Second),
+					Amount: time.Duration(d.Between(20*time.Microsecond, 300*time.Millisecond)).Seconds(),
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.handOver(seconds(inj.fault.Amount), func() func() { return inj.isolate(inj.nodes, "both") })
 			},
 		},
 		"transfer-lag": {
-			line: "an administrator transfers the leadership of a shard, and after its last message to the new leader (TimeoutNow) the old leader gets all messages late, but in order",
+			line: "an administrator transfers the leadership of a shard, and after its last message to the new " +
+				"leader (TimeoutNow) the old leader gets all messages late, but in order",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				shard := d.ShardName()
 				// a leader's lease is 200 ms to 1 s
-				return schedule.Fault{Nodes: []string{"leader:" + shard}, Mode: shard, For: d.Between(time.Second, 5*time.Second), Amount: time.Duration(d.Between(30*time.Millisecond, 700*time.Millisecond)).Seconds()}
+				return schedule.Fault{
+					Nodes:  []string{"leader:" + shard},
+					Mode:   shard,
+					For:    d.Between(time.Second, 5*time.Second),
+					Amount: time.Duration(d.Between(30*time.Millisecond, 700*time.Millisecond)).Seconds(),
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.handOver(0, func() func() {
-					return inj.degrade(inj.amongNodes(crossing(hostsOf(inj.nodes), "in")), func(c *vnet.Conditions) { c.Delay += seconds(inj.fault.Amount) }, func(l *vnet.Link) int64 { return l.Carried.Packets })
+					return inj.degrade(inj.amongNodes(crossing(hostsOf(inj.nodes), "in")),
+						func(c *vnet.Conditions) { c.Delay += seconds(inj.fault.Amount) }, func(l *vnet.Link) int64 {
+							return l.Carried.Packets
+						})
 				})
 			},
 		},
@@ -108,13 +149,14 @@ func (inj *injection) cutInARow() (end func()) {
 	}
 	var isolateNext func()
 	isolateNext = func() {
-		c.on(schedule.Event{Kind: cluster.OnWire, Shard: &shard, Match: tap.EntriesTaken.Receiver()}, func(leader *cluster.Node) {
-			if !isolated[leader] {
-				isolate(leader)
-				inj.nodes = append(slices.Clone(inj.nodes), leader)
-			}
-			isolateNext()
-		})
+		c.on(schedule.Event{Kind: cluster.OnWire, Shard: &shard, Match: tap.EntriesTaken.Receiver()},
+			func(leader *cluster.Node) {
+				if !isolated[leader] {
+					isolate(leader)
+					inj.nodes = append(slices.Clone(inj.nodes), leader)
+				}
+				isolateNext()
+			})
 	}
 	isolateNext()
 	for quarters := 2; quarters < 4; quarters++ {
@@ -131,7 +173,10 @@ func (inj *injection) cutInARow() (end func()) {
 // drawMessage returns a random Raft message as an event, at its sender or at its receiver.
 func drawMessage(d *schedule.Drawer) *schedule.Event {
 	// Vote requests are listed twice, because a partly stored vote would be dangerous.
-	few := []tap.Message{tap.VoteAsked, tap.VoteAsked, tap.VoteGranted, tap.EntriesConflict, tap.SnapshotSent, tap.SnapshotTaken, tap.TimeoutNowSent, tap.FirstMessageOfLeader}
+	few := []tap.Message{
+		tap.VoteAsked, tap.VoteAsked, tap.VoteGranted, tap.EntriesConflict, tap.SnapshotSent, tap.SnapshotTaken,
+		tap.TimeoutNowSent, tap.FirstMessageOfLeader,
+	}
 	many := []tap.Message{tap.EntriesSent, tap.EntriesTaken}
 	e := &schedule.Event{Kind: cluster.OnWire, Count: 1}
 	m := many[d.IntN(len(many))]
@@ -148,7 +193,11 @@ func drawMessage(d *schedule.Drawer) *schedule.Event {
 // entries that follow a truncation of the log. In some cases the event is instead one of the next
 // syncs of the log after such an event.
 func drawDiskEvent(d *schedule.Drawer) *schedule.Event {
-	logs := []string{"clearing log suffix", "clearing log suffix", "clearing log suffix", "installing snapshot", "copied to local snapshot", "Installed remote snapshot", "starting snapshot", "creating new snapshot", "compacting logs", "entering candidate state", "leads the shard", "entering follower state"}
+	logs := []string{
+		"clearing log suffix", "clearing log suffix", "clearing log suffix", "installing snapshot",
+		"copied to local snapshot", "Installed remote snapshot", "starting snapshot", "creating new snapshot",
+		"compacting logs", "entering candidate state", "leads the shard", "entering follower state",
+	}
 	if n := d.IntN(len(logs) + 3); n < len(logs) {
 		e := &schedule.Event{Kind: cluster.OnLog, Match: logs[n], Count: 1 + d.IntN(2)}
 		if d.IntN(2) == 0 {
@@ -183,7 +232,8 @@ func (inj *injection) handOver(delay time.Duration, begin func() (end func())) f
 	c.began(inj.adminAction("transfer "+inj.fault.Mode, inj.Topology.Present(), false))
 	beginOnce := sync.OnceFunc(func() { c.began(begin()) })
 	for _, n := range inj.nodes {
-		c.on(schedule.Event{Kind: cluster.OnWire, Node: n.Name, Match: tap.TimeoutNowSent.Sender()}, func(*cluster.Node) { c.after(delay, beginOnce) })
+		c.on(schedule.Event{Kind: cluster.OnWire, Node: n.Name, Match: tap.TimeoutNowSent.Sender()},
+			func(*cluster.Node) { c.after(delay, beginOnce) })
 	}
 	c.after(timeoutNowWait, beginOnce)
 	return c.end

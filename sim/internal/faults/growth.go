@@ -18,11 +18,16 @@ func growth() map[string]class {
 			line: "an administrator splits a shard in two; with the amount 1 by size, with 2 by load",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Mode: d.ShardName(), Amount: drawSplitBy(d), For: schedule.Duration(6 * time.Second)}
+				return schedule.Fault{
+					Mode:   d.ShardName(),
+					Amount: drawSplitBy(d),
+					For:    schedule.Duration(6 * time.Second),
+				}
 			},
 			inject: func(inj *injection) func() {
 				by := map[float64]string{1: " size", 2: " load"}[inj.fault.Amount]
-				return inj.adminAction(fmt.Sprint("split ", inj.shardNamed(inj.fault.Mode), by), inj.Topology.Present(), true)
+				return inj.adminAction(fmt.Sprint("split ", inj.shardNamed(inj.fault.Mode), by),
+					inj.Topology.Present(), true)
 			},
 		},
 		"new-node": {
@@ -42,7 +47,8 @@ func growth() map[string]class {
 			},
 		},
 		"drain": {
-			line: "an administrator drains a node, so that its replicas move to others, and later lets it have some again",
+			line: "an administrator drains a node, so that its replicas move to others, and later lets it " +
+				"have some again",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				return schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Share(0.05, 0.6)}
@@ -64,11 +70,15 @@ func growth() map[string]class {
 			inject: func(inj *injection) func() {
 				inj.nodes[0].MayBeRemoved = true
 				name, asked := inj.nodes[0].Name, inj.Topology.Present()
-				return allOf([]func(){inj.adminAction("drain "+name, asked, false), inj.adminAction("remove "+name, asked, true)})
+				return allOf([]func(){
+					inj.adminAction("drain "+name, asked, false),
+					inj.adminAction("remove "+name, asked, true),
+				})
 			},
 		},
 		"lost-node": {
-			line: "a node dies for good, and after --replace-after the cluster creates its replicas again on other nodes",
+			line: "a node dies for good, and after --replace-after the cluster creates its replicas " +
+				"again on other nodes",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				replaceSoon(d)

@@ -18,7 +18,9 @@ func touching(inj *injection) func(a, b *vnet.Host) bool {
 func linkFaults() map[string]class {
 	// bend returns a class that slows down the links of some nodes. The fault's Amount is a time
 	// between low and high, in seconds.
-	bend := func(line string, low, high time.Duration, change func(c *vnet.Conditions, inj *injection), effect func(*vnet.Link) int64) class {
+	bend := func(line string, low, high time.Duration, change func(
+		c *vnet.Conditions, inj *injection,
+	), effect func(*vnet.Link) int64) class {
 		return class{
 			line: line, tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
@@ -26,7 +28,11 @@ func linkFaults() map[string]class {
 				if d.IntN(2) == 0 {
 					nodes = d.SomeNodes()
 				}
-				return schedule.Fault{Nodes: nodes, For: d.Between(500*time.Millisecond, 15*time.Second), Amount: time.Duration(d.Between(low, high)).Seconds()}
+				return schedule.Fault{
+					Nodes:  nodes,
+					For:    d.Between(500*time.Millisecond, 15*time.Second),
+					Amount: time.Duration(d.Between(low, high)).Seconds(),
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.degrade(touching(inj), func(c *vnet.Conditions) { change(c, inj) }, effect)
@@ -37,35 +43,53 @@ func linkFaults() map[string]class {
 	return map[string]class{
 		"latency": bend("packets of some nodes take longer, all by the same time", time.Millisecond, time.Second,
 			func(c *vnet.Conditions, inj *injection) { c.Delay += seconds(inj.fault.Amount) }, sent),
-		"jitter": bend("packets of some nodes take longer, each by another time, so that a newer connection may be faster than an older one", time.Millisecond, 500*time.Millisecond,
+		"jitter": bend("packets of some nodes take longer, each by another time, so that a newer connection may be "+
+			"faster than an older one", time.Millisecond, 500*time.Millisecond,
 			func(c *vnet.Conditions, inj *injection) { c.Jitter += seconds(inj.fault.Amount) }, sent),
 		"tail": bend("some packets take much longer", 50*time.Millisecond, 3*time.Second,
-			func(c *vnet.Conditions, inj *injection) { c.Tail, c.TailDelay = 0.03, seconds(inj.fault.Amount) }, func(l *vnet.Link) int64 { return l.Carried.Tailed }),
+			func(c *vnet.Conditions, inj *injection) {
+				c.Tail = 0.03
+				c.TailDelay = seconds(inj.fault.Amount)
+			}, func(l *vnet.Link) int64 { return l.Carried.Tailed }),
 		"loss": { // Amount is the probability that a packet is lost
 			line: "packets are lost and sent again later: up to half of them, on some links up to 90 %",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.SomeNodes(), For: d.Between(500*time.Millisecond, 15*time.Second), Amount: []float64{0.01, 0.05, 0.2, 0.5}[d.IntN(4)]}
+				return schedule.Fault{
+					Nodes:  d.SomeNodes(),
+					For:    d.Between(500*time.Millisecond, 15*time.Second),
+					Amount: []float64{0.01, 0.05, 0.2, 0.5}[d.IntN(4)],
+				}
 			},
 			inject: func(inj *injection) func() {
-				return inj.degrade(touching(inj), func(c *vnet.Conditions) { c.Loss = max(c.Loss, inj.fault.Amount) }, func(l *vnet.Link) int64 { return l.Carried.Lost })
+				return inj.degrade(touching(inj), func(c *vnet.Conditions) { c.Loss = max(c.Loss, inj.fault.Amount) },
+					func(l *vnet.Link) int64 { return l.Carried.Lost })
 			},
 		},
 		"bandwidth": {
 			line: "the network of some nodes is slow, down to some kilobytes a second, so that senders have to wait",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 12*time.Second), Bytes: d.Count(3_000, 300_000)}
+				return schedule.Fault{
+					Nodes: d.OneNode(),
+					For:   d.Between(time.Second, 12*time.Second),
+					Bytes: d.Count(3_000, 300_000),
+				}
 			},
 			inject: func(inj *injection) func() {
-				return inj.degrade(touching(inj), func(c *vnet.Conditions) { c.Bandwidth = inj.fault.Bytes }, func(l *vnet.Link) int64 { return l.Carried.Queued })
+				return inj.degrade(touching(inj), func(c *vnet.Conditions) { c.Bandwidth = inj.fault.Bytes },
+					func(l *vnet.Link) int64 { return l.Carried.Queued })
 			},
 		},
 		"clog": {
 			line: "for a while nothing arrives at a node, or nothing leaves it; then everything arrives at once",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 8*time.Second), Mode: d.Of("both", "in", "out")}
+				return schedule.Fault{
+					Nodes: d.OneNode(),
+					For:   d.Between(100*time.Millisecond, 8*time.Second),
+					Mode:  d.Of("both", "in", "out"),
+				}
 			},
 			inject: func(inj *injection) func() {
 				return inj.clog(crossing(hostsOf(inj.nodes), inj.fault.Mode))
@@ -97,7 +121,9 @@ func linkFaults() map[string]class {
 }
 
 func (inj *injection) clog(covers func(a, b *vnet.Host) bool) (end func()) {
-	return inj.degrade(covers, func(c *vnet.Conditions) { c.Clogged = true }, func(l *vnet.Link) int64 { return l.Carried.Held })
+	return inj.degrade(covers, func(c *vnet.Conditions) { c.Clogged = true }, func(l *vnet.Link) int64 {
+		return l.Carried.Held
+	})
 }
 
 func swizzle(inj *injection) func() {

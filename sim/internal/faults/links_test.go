@@ -24,8 +24,9 @@ func apart(pairs ...string) func(t *testing.T, p *probed) {
 			a, b := "n"+pair[:1], "n"+pair[1:]
 			failed := p.failedPings(a, b) > 1 && p.failedPings(b, a) > 1
 			whole := p.failedPings(a, b) == 0 && p.failedPings(b, a) == 0
-			if cut := strings.Contains(strings.Join(pairs, " "), pair); cut && !failed || !cut && !whole {
-				t.Errorf("%s and %s: %d and %d pings failed, cut: %t", a, b, p.failedPings(a, b), p.failedPings(b, a), cut)
+			if cut := strings.Contains(strings.Join(pairs, " "), pair); (cut && !failed) || (!cut && !whole) {
+				t.Errorf("%s and %s: %d and %d pings failed, cut: %t",
+					a, b, p.failedPings(a, b), p.failedPings(b, a), cut)
 			}
 		}
 		for _, line := range strings.Split(strings.TrimSpace(p.guest.Errors.String()), "\n") {
@@ -59,10 +60,14 @@ func cutObservations() map[string]observation {
 			}
 			want(t, cut >= 2, "%d pairs were apart and together again, want 2 at least", cut)
 		}},
-		"flapping": {schedule.Fault{Nodes: one, For: 7 * second, Amount: 1, Mode: "both"}, func(t *testing.T, p *probed) {
-			ok := count(p.during("n1", "ping"), "n2", "<nil>")
-			want(t, p.failedPings("n1", "n2") > 1 && ok > 10, "%d pings failed, %d did not", p.failedPings("n1", "n2"), ok)
-		}},
+		"flapping": {
+			schedule.Fault{Nodes: one, For: 7 * second, Amount: 1, Mode: "both"},
+			func(t *testing.T, p *probed) {
+				ok := count(p.during("n1", "ping"), "n2", "<nil>")
+				want(t, p.failedPings("n1", "n2") > 1 && ok > 10, "%d pings failed, %d did not",
+					p.failedPings("n1", "n2"), ok)
+			},
+		},
 		"clients-cut": {schedule.Fault{Nodes: one, For: 4 * second, Mode: "both"}, func(t *testing.T, p *probed) {
 			failed := 0
 			for _, line := range strings.Split(strings.TrimSpace(p.guest.Errors.String()), "\n") {
@@ -79,10 +84,13 @@ func cutObservations() map[string]observation {
 			late := p.of("n1", "ping", begin+3*time.Second, begin+6*time.Second)
 			want(t, count(late, "n2", "<nil>") > 30, "it stays cut off after the leader's log was compacted")
 		}},
-		"cut-snapshot": {schedule.Fault{Nodes: []string{"follower:0"}, For: 6 * second, Bytes: 5500}, func(t *testing.T, p *probed) {
-			list := append(p.during("n1", "ping"), p.during("n2", "ping")...)
-			want(t, count(list, "reset") > 0, "no connection broke")
-		}},
+		"cut-snapshot": {
+			schedule.Fault{Nodes: []string{"follower:0"}, For: 6 * second, Bytes: 5500},
+			func(t *testing.T, p *probed) {
+				list := append(p.during("n1", "ping"), p.during("n2", "ping")...)
+				want(t, count(list, "reset") > 0, "no connection broke")
+			},
+		},
 	}
 }
 
@@ -90,20 +98,24 @@ func linkObservations() map[string]observation {
 	one := []string{"n2"}
 	slow := func(ms int64) func(t *testing.T, p *probed) {
 		return func(t *testing.T, p *probed) {
-			want(t, most(p.before("n2", "ping"), 2) < 10, "a ping takes %d ms without the fault", most(p.before("n2", "ping"), 2))
-			want(t, most(p.during("n2", "ping"), 2) >= ms, "a ping takes %d ms at most", most(p.during("n2", "ping"), 2))
+			want(t, most(p.before("n2", "ping"), 2) < 10, "a ping takes %d ms without the fault",
+				most(p.before("n2", "ping"), 2))
+			want(t, most(p.during("n2", "ping"), 2) >= ms, "a ping takes %d ms at most",
+				most(p.during("n2", "ping"), 2))
 			want(t, count(p.during("n2", "ping"), "other bytes") == 0, "bytes were changed")
 		}
 	}
 	silent := func(t *testing.T, p *probed) {
-		want(t, p.failedPings("n1", "n2") > 0 && count(p.during("n1", "ping"), "n2", "timeout") > 0, "%d pings failed", p.failedPings("n1", "n2"))
+		want(t, p.failedPings("n1", "n2") > 0 &&
+			count(p.during("n1", "ping"), "n2", "timeout") > 0, "%d pings failed", p.failedPings("n1", "n2"))
 		want(t, p.failedPings("n1", "n3") == 0, "pings between others failed")
 	}
 	broken := func(text string, pair bool) func(t *testing.T, p *probed) {
 		return func(t *testing.T, p *probed) {
 			list := append(p.during("n1", "ping"), p.during("n2", "ping")...)
 			want(t, count(list, text) > 0, "nobody says %q", text)
-			want(t, count(p.during("n3", "ping"), "n1", text)+count(p.during("n1", "ping"), "n3", text) == 0, "others are hit")
+			want(t, count(p.during("n3", "ping"), "n1", text)+count(p.during("n1", "ping"), "n3", text) == 0,
+				"others are hit")
 			want(t, !pair || count(p.during("n3", "ping"), text) == 0, "a third one is hit")
 		}
 	}
@@ -121,17 +133,24 @@ func linkObservations() map[string]observation {
 		"swizzle-clog": {schedule.Fault{Nodes: []string{"n1", "n2"}, For: 6 * second}, func(t *testing.T, p *probed) {
 			want(t, p.failedPings("n3", "n2") > 0 && p.failedPings("n3", "n1") > 0, "not both are clogged")
 		}},
-		"reset":      {schedule.Fault{Nodes: one, For: 3 * second, Amount: 0.5}, broken("reset", false)},
-		"cut-stream": {schedule.Fault{Nodes: []string{"n1", "n2"}, For: 3 * second, Bytes: 5500}, broken("reset", true)},
-		"refuse":     {schedule.Fault{Nodes: one, For: 3 * second, Mode: "reset"}, broken("refused", false)},
+		"reset": {schedule.Fault{Nodes: one, For: 3 * second, Amount: 0.5}, broken("reset", false)},
+		"cut-stream": {
+			schedule.Fault{Nodes: []string{"n1", "n2"}, For: 3 * second, Bytes: 5500}, broken("reset", true),
+		},
+		"refuse": {schedule.Fault{Nodes: one, For: 3 * second, Mode: "reset"}, broken("refused", false)},
 		"late-connection": {schedule.Fault{Nodes: one, For: 2 * second, Amount: 1}, func(t *testing.T, p *probed) {
-			soon, later := p.of("n1", "ping", begin, begin+time.Second), p.of("n1", "ping", begin+time.Second, begin+4*time.Second)
-			want(t, count(soon, "n2", "timeout") == 1, "the held connection times out %d times", count(soon, "n2", "timeout"))
-			want(t, count(later, "n2", "<nil>") > 20 && count(later, "n2", "timeout") == 0, "a new connection does not work")
+			soon := p.of("n1", "ping", begin, begin+time.Second)
+			later := p.of("n1", "ping", begin+time.Second, begin+4*time.Second)
+			want(t, count(soon, "n2", "timeout") == 1, "the held connection times out %d times",
+				count(soon, "n2", "timeout"))
+			want(t, count(later, "n2", "<nil>") > 20 &&
+				count(later, "n2", "timeout") == 0, "a new connection does not work")
 		}},
 		"stale-connection": {schedule.Fault{Nodes: one, Amount: 1}, func(t *testing.T, p *probed) {
-			soon, later := p.of("n1", "ping", begin, begin+time.Second), p.of("n1", "ping", begin+time.Second, begin+3*time.Second)
-			want(t, count(soon, "n2", "timeout") == 1, "the old connection times out %d times", count(soon, "n2", "timeout"))
+			soon := p.of("n1", "ping", begin, begin+time.Second)
+			later := p.of("n1", "ping", begin+time.Second, begin+3*time.Second)
+			want(t, count(soon, "n2", "timeout") == 1, "the old connection times out %d times",
+				count(soon, "n2", "timeout"))
 			want(t, count(later, "n2", "<nil>") > 20, "a new connection does not work")
 		}},
 	}

@@ -30,14 +30,16 @@ func messageFaults() map[string]class {
 	}
 	return map[string]class{
 		lateMessage: {
-			line: "messages of one step of a protocol arrive late, also after their sender has given up; other connections work",
+			line: "messages of one step of a protocol arrive late, also after their sender has given up; " +
+				"other connections work",
 			tier: Tolerated, draw: draw(lateMessage),
 			inject: func(inj *injection) func() {
 				return inj.disturbMessages(inj.fault.Mode, vnet.Fate{Delay: seconds(inj.fault.Amount)})
 			},
 		},
 		lostMessage: {
-			line: "a connection is reset before, within or right after the message of one step of a protocol, such as the reply to a request that has taken effect",
+			line: "a connection is reset before, within or right after the message of one step of a protocol, " +
+				"such as the reply to a request that has taken effect",
 			tier: Tolerated, draw: draw(lostMessage),
 			inject: func(inj *injection) func() {
 				return inj.disturbMessages(inj.fault.Mode, vnet.Fate{Reset: true, Delivered: inj.fault.Amount})
@@ -49,7 +51,13 @@ func messageFaults() map[string]class {
 // drawMessageFault generates a fault that delays or loses the messages of one step. If the protocol
 // runs frequently, the fault hits only some of the messages, so that clients still make progress.
 func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step steps.Step) schedule.Fault {
-	f := schedule.Fault{ID: id, Mode: step.Name, For: d.Share(0.4, 0.9), Bytes: oneOf[int64](d, 1, 2), Amount: oneOf(d, 0, 0, 0.5, 0.95, 1)}
+	f := schedule.Fault{
+		ID:     id,
+		Mode:   step.Name,
+		For:    d.Share(0.4, 0.9),
+		Bytes:  oneOf[int64](d, 1, 2),
+		Amount: oneOf(d, 0, 0, 0.5, 0.95, 1),
+	}
 	if id == lateMessage { // some delays are shorter than the timeouts of nodes and clients, and some are longer
 		f.Amount = oneOf(d, 0.03, 0.15, 0.6, 1.3, 2.5)
 	}
@@ -59,7 +67,8 @@ func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step step
 	switch {
 	case p.Name == steps.Init:
 		f.For, f.Amount = schedule.Duration(time.Second), min(f.Amount, 1)
-	case d.IntN(4) == 0 || len(p.UsedBy) == 0 && p.Name != "write": // limit the fault to one node, because Raft needs a working majority
+	case d.IntN(4) == 0 || (len(p.UsedBy) == 0 && p.Name != "write"):
+		// limit the fault to one node, because Raft needs a working majority
 		f.Nodes, f.For = d.OneNode(), d.Share(0.2, 0.5)
 	}
 	return f
@@ -68,7 +77,14 @@ func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step step
 // drawUnreliableProtocol delays or loses a small fraction of all messages of a protocol. A single
 // run thus exercises the error paths of many steps, alone and in combination.
 func drawUnreliableProtocol(d *schedule.Drawer, p steps.Protocol) []schedule.Fault {
-	late := schedule.Fault{ID: lateMessage, Mode: p.Name, At: d.Share(0.15, 0.3), For: d.Share(0.4, 0.7), Bytes: oneOf[int64](d, 6, 16), Amount: oneOf(d, 0.2, 0.5, 1.3)}
+	late := schedule.Fault{
+		ID:     lateMessage,
+		Mode:   p.Name,
+		At:     d.Share(0.15, 0.3),
+		For:    d.Share(0.4, 0.7),
+		Bytes:  oneOf[int64](d, 6, 16),
+		Amount: oneOf(d, 0.2, 0.5, 1.3),
+	}
 	lost := late
 	lost.ID, lost.Bytes, lost.Amount = lostMessage, oneOf[int64](d, 4, 8, 16), oneOf(d, 0, 0, 0.5, 1)
 	return []schedule.Fault{late, lost}

@@ -26,7 +26,13 @@ type Nemesis struct {
 
 // NewNemesis returns a Nemesis that does nothing before Arm.
 func NewNemesis(c *cluster.Cluster) *Nemesis {
-	return &Nemesis{Cluster: c, active: map[int]func(){}, injections: map[int]*injection{}, annotationEnds: map[int]func(){}, Fired: map[string]int{}}
+	return &Nemesis{
+		Cluster:        c,
+		active:         map[int]func(){},
+		injections:     map[int]*injection{},
+		annotationEnds: map[int]func(){},
+		Fired:          map[string]int{},
+	}
 }
 
 // FiredBeyondRaft lists the classes that had an effect and that Raft does not tolerate.
@@ -238,7 +244,8 @@ func (x *Nemesis) retainLasting(core map[*cluster.Node]bool) (kept map[*cluster.
 		for _, n := range x.injections[index].nodes {
 			kept[n] = true
 		}
-		x.Journal.LogEvent("fault %s stays while the core recovers", label(&x.Schedule.Faults[index], x.injections[index].nodes))
+		x.Journal.LogEvent("fault %s stays while the core recovers",
+			label(&x.Schedule.Faults[index], x.injections[index].nodes))
 		x.kept = append(x.kept, x.active[index])
 		delete(x.active, index)
 	}
@@ -249,8 +256,11 @@ func (x *Nemesis) retainLasting(core map[*cluster.Node]bool) (kept map[*cluster.
 // case if the fault is active, its class can last, and it affects no node in core, no node that has
 // lost its disk, and not the router.
 func (x *Nemesis) staysBroken(index int, core map[*cluster.Node]bool) bool {
-	return x.active[index] != nil && classes()[x.Schedule.Faults[index].ID].lasts && len(x.injections[index].nodes) > 0 &&
-		!slices.ContainsFunc(x.injections[index].nodes, func(n *cluster.Node) bool { return core[n] || n.HasLostDisk() || n == x.Topology.Router })
+	return x.active[index] != nil && classes()[x.Schedule.Faults[index].ID].lasts &&
+		len(x.injections[index].nodes) > 0 &&
+		!slices.ContainsFunc(x.injections[index].nodes, func(n *cluster.Node) bool {
+			return core[n] || n.HasLostDisk() || n == x.Topology.Router
+		})
 }
 
 // usefulness ranks a node as a candidate for the healthy majority: 0 if it has no usable disk, 1 if

@@ -9,7 +9,13 @@ import (
 
 // fiveNodes is a cluster with two shards: n1, n2, n3 and n4, n5, n1. Both have a leader.
 func fiveNodes(core bool) *Nemesis {
-	w := NewNemesis(cluster.New(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 2, Nodes: 5, Core: core}, cluster.Options{}))
+	w := NewNemesis(cluster.New(&schedule.Schedule{
+		Version: schedule.Version,
+		Seed:    1,
+		Shards:  2,
+		Nodes:   5,
+		Core:    core,
+	}, cluster.Options{}))
 	w.Topology.Leaders[0], w.Topology.Leaders[1] = w.Topology.Nodes[0], w.Topology.Nodes[3]
 	for _, n := range w.Topology.Nodes {
 		n.IsOn = true
@@ -60,7 +66,13 @@ func TestNodeOfALostCoreDiskIsReplaced(t *testing.T) {
 // votersOnSpares is a cluster whose only shard is on n1, n2 and n3. Clients know only the first
 // nodes, as if the other replicas had moved to spare nodes.
 func votersOnSpares(seed uint64, founders int) *Nemesis {
-	w := NewNemesis(cluster.New(&schedule.Schedule{Version: schedule.Version, Seed: seed, Shards: 1, Nodes: 3, Core: true}, cluster.Options{}))
+	w := NewNemesis(cluster.New(&schedule.Schedule{
+		Version: schedule.Version,
+		Seed:    seed,
+		Shards:  1,
+		Nodes:   3,
+		Core:    true,
+	}, cluster.Options{}))
 	w.Schedule.Nodes, w.Schedule.Spares = founders, 3-founders
 	w.Topology.Leaders[0] = w.Topology.Nodes[0]
 	for _, n := range w.Topology.Nodes {
@@ -74,7 +86,10 @@ func TestClientsCanReachTheCore(t *testing.T) {
 	for seed := range uint64(20) {
 		leaving := votersOnSpares(seed, 2)
 		leaving.Topology.Node("n2").MayBeRemoved = true
-		for name, w := range map[string]*Nemesis{"n2 is a spare": votersOnSpares(seed, 1), "n2 is being removed": leaving} {
+		for name, w := range map[string]*Nemesis{
+			"n2 is a spare":       votersOnSpares(seed, 1),
+			"n2 is being removed": leaving,
+		} {
 			if core, n1 := w.CoreOf(), w.Topology.Node("n1"); len(core) != 2 || !core[n1] {
 				t.Errorf("seed %d, %s: %d nodes recover, with n1: %t", seed, name, len(core), core[n1])
 			}

@@ -43,7 +43,10 @@ func operations() map[string]class {
 			line: "the nodes of a shard are stopped with SIGTERM and started again, one after the other",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: []string{fmt.Sprintf("shard:%d", d.Shard())}, For: d.Between(4*time.Second, 15*time.Second)}
+				return schedule.Fault{
+					Nodes: []string{fmt.Sprintf("shard:%d", d.Shard())},
+					For:   d.Between(4*time.Second, 15*time.Second),
+				}
 			},
 			inject: func(inj *injection) func() {
 				each, next := time.Duration(inj.fault.For)/time.Duration(max(1, len(inj.nodes))), 0
@@ -78,7 +81,8 @@ func (inj *injection) adminAction(command string, nodes []*cluster.Node, counts 
 		lifetime = max(lifetime, time.Duration(inj.fault.For))
 	}
 	first := inj.Random.IntN(max(1, len(nodes)))
-	c := inj.Clients.Start(host, cluster.Endpoints(slices.Concat(nodes[first:], nodes[:first])), "-action", command, "-for", lifetime.String())
+	c := inj.Clients.Start(host, cluster.Endpoints(slices.Concat(nodes[first:], nodes[:first])), "-action", command,
+		"-for", lifetime.String())
 	if inj.Clients.OnAction != nil {
 		inj.Clients.OnAction(command, c)
 	}

@@ -67,7 +67,14 @@ func probe(t *testing.T, faults ...schedule.Fault) *probed {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
-	s := &schedule.Schedule{Version: schedule.Version, Seed: 3, Shards: 1, Nodes: 3, Duration: schedule.Duration(probeFor), Faults: faults}
+	s := &schedule.Schedule{
+		Version:  schedule.Version,
+		Seed:     3,
+		Shards:   1,
+		Nodes:    3,
+		Duration: schedule.Duration(probeFor),
+		Faults:   faults,
+	}
 	if slices.ContainsFunc(faults, func(f schedule.Fault) bool { return f.ID == "new-node" }) {
 		s.Spares = 1
 	}

@@ -30,10 +30,15 @@ func processFaults() map[string]class {
 			inject: pause,
 		},
 		"pause-leader": {
-			line: "a node is stopped with SIGSTOP just after it was elected, when it begins to answer reads or while entries or votes are on their way, and goes on when there is another leader",
+			line: "a node is stopped with SIGSTOP just after it was elected, when it begins to answer reads or while " +
+				"entries or votes are on their way, and goes on when there is another leader",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{On: drawLeaderEvent(d), Again: d.IntN(4), For: d.Between(300*time.Millisecond, 8*time.Second)}
+				return schedule.Fault{
+					On:    drawLeaderEvent(d),
+					Again: d.IntN(4),
+					For:   d.Between(300*time.Millisecond, 8*time.Second),
+				}
 			},
 			inject: pause,
 		},
@@ -41,30 +46,48 @@ func processFaults() map[string]class {
 			line: "a CPU is slow: system calls take many times longer",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(500*time.Millisecond, 10*time.Second), Amount: []float64{10, 50, 150}[d.IntN(3)]}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(500*time.Millisecond, 10*time.Second),
+					Amount: []float64{10, 50, 150}[d.IntN(3)],
+				}
 			},
 			inject: func(inj *injection) func() {
-				return inj.cpusRule(func(n *cluster.Node) *cluster.CPURule { return &cluster.CPURule{Node: n, Slowness: inj.fault.Amount} })
+				return inj.cpusRule(func(n *cluster.Node) *cluster.CPURule {
+					return &cluster.CPURule{Node: n, Slowness: inj.fault.Amount}
+				})
 			},
 		},
 		"late-timers": {
 			line: "timers are late, by up to some hundred milliseconds, as on a busy host",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.SomeNodes(), For: d.Between(time.Second, 15*time.Second), Amount: time.Duration(d.Between(time.Millisecond, 400*time.Millisecond)).Seconds()}
+				return schedule.Fault{
+					Nodes:  d.SomeNodes(),
+					For:    d.Between(time.Second, 15*time.Second),
+					Amount: time.Duration(d.Between(time.Millisecond, 400*time.Millisecond)).Seconds(),
+				}
 			},
 			inject: func(inj *injection) func() {
 				late := func() time.Duration {
 					return time.Duration(inj.draw.Float64() * inj.fault.Amount * float64(time.Second))
 				}
-				return inj.cpusRule(func(n *cluster.Node) *cluster.CPURule { return &cluster.CPURule{Node: n, Late: late} })
+				return inj.cpusRule(func(n *cluster.Node) *cluster.CPURule {
+					return &cluster.CPURule{Node: n, Late: late}
+				})
 			},
 		},
 		"starve": {
-			line: "the goroutine scheduler is unfair: it prefers those that became ready last, so that others wait for long, or always takes the one that has waited longest",
+			line: "the goroutine scheduler is unfair: it prefers those that became ready last, so that others wait " +
+				"for long, or always takes the one that has waited longest",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.SomeNodes(), For: d.Between(time.Second, 15*time.Second), Amount: []float64{0.7, 0.95, 1}[d.IntN(3)], Mode: d.Of("newest", "newest", "oldest")}
+				return schedule.Fault{
+					Nodes:  d.SomeNodes(),
+					For:    d.Between(time.Second, 15*time.Second),
+					Amount: []float64{0.7, 0.95, 1}[d.IntN(3)],
+					Mode:   d.Of("newest", "newest", "oldest"),
+				}
 			},
 			inject: func(inj *injection) func() {
 				if inj.Schedule.Stock {
@@ -82,7 +105,12 @@ func drawLeaderEvent(d *schedule.Drawer) *schedule.Event {
 	if d.IntN(2) == 0 {
 		return &schedule.Event{Kind: cluster.OnLog, Match: d.Of("leads the shard", "entering leader state"), Count: 1}
 	}
-	return &schedule.Event{Kind: cluster.OnWire, Match: d.Of(tap.EntriesSent.Sender(), tap.EntriesSent.Sender(), tap.VoteGranted.Receiver(), tap.TimeoutNowSent.Sender()), Count: 1 + d.IntN(30)}
+	return &schedule.Event{
+		Kind: cluster.OnWire,
+		Match: d.Of(tap.EntriesSent.Sender(), tap.EntriesSent.Sender(), tap.VoteGranted.Receiver(),
+			tap.TimeoutNowSent.Sender()),
+		Count: 1 + d.IntN(30),
+	}
 }
 
 // starve makes the goroutine scheduler of the fault's nodes unfair. It counts one effect for each
@@ -90,7 +118,11 @@ func drawLeaderEvent(d *schedule.Drawer) *schedule.Event {
 func starve(inj *injection) (end func()) {
 	var ends []func()
 	for _, n := range inj.nodes {
-		unfair := inj.Rules.AddCPU(&cluster.CPURule{Node: n, Unfairness: inj.fault.Amount, Newest: inj.fault.Mode == "newest"})
+		unfair := inj.Rules.AddCPU(&cluster.CPURule{
+			Node:       n,
+			Unfairness: inj.fault.Amount,
+			Newest:     inj.fault.Mode == "newest",
+		})
 		startCount, before := n.StartCount, n.Preferred()
 		ends = append(ends, unfair, func() {
 			if n.StartCount != startCount {

@@ -23,26 +23,39 @@ func readDamage() map[string]class {
 		return class{
 			line: line, tier: tier,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(50*time.Millisecond, 250*time.Millisecond), Amount: d.Float64(), Mode: d.Of(modes...)}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(50*time.Millisecond, 250*time.Millisecond),
+					Amount: d.Float64(),
+					Mode:   d.Of(modes...),
+				}
 			},
 			inject: func(inj *injection) func() { return flipRead(inj, mark) },
 		}
 	}
 	return map[string]class{
-		"read-flip": flip("when a node starts, it reads one wrong bit, once, from a snapshot or from identity.json; the file itself is correct",
+		"read-flip": flip("when a node starts, it reads one wrong bit, once, from a snapshot or from identity.json; "+
+			"the file itself is correct",
 			Detectable, func(n *cluster.Node, what string) { n.Damage = what }, "snapshots", "identity.json"),
 		// A node checks its log when it starts, and then reads the log again. During the second
 		// read, a checksum detects a wrong bit in an entry, and the node exits. But nothing
 		// verifies bbolt's pages, the term or the vote at that point, and damage to the last frame
 		// of the journal may look like a torn write. This fault is therefore beyond what Raft
 		// tolerates.
-		"log-read-flip": flip("when a node starts, it reads one wrong bit, once, from raft.db or the journal; the file itself is correct",
+		"log-read-flip": flip(
+			"when a node starts, it reads one wrong bit, once, from raft.db or the journal; the file itself is correct",
 			Beyond, func(n *cluster.Node, _ string) { n.BeyondRaft = true }, logFile, journalFile),
 		"stale-read": {
-			line: "when a node starts, it reads one sector of its log as it was some time ago, once; the file itself is correct",
+			line: "when a node starts, it reads one sector of its log as it was some time ago, once; " +
+				"the file itself is correct",
 			tier: Beyond,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 8*time.Second), Amount: d.Float64(), Mode: drawLogFile(d)}
+				return schedule.Fault{
+					Nodes:  d.OneNode(),
+					For:    d.Between(time.Second, 8*time.Second),
+					Amount: d.Float64(),
+					Mode:   drawLogFile(d),
+				}
 			},
 			inject: staleRead,
 		},
@@ -132,7 +145,9 @@ func readsAtStart(files string) float64 {
 //
 // change gets the data and the position of the byte. It returns a description of what it did, or ""
 // if it changed nothing. The description is passed to mark, together with the name of the file.
-func (inj *injection) alterRead(n *cluster.Node, change func(c disk.Call, p []byte, at int) string, mark func(what string)) (end func()) {
+func (inj *injection) alterRead(
+	n *cluster.Node, change func(c disk.Call, p []byte, at int) string, mark func(what string),
+) (end func()) {
 	var total int64
 	for _, e := range n.Disk.Files(cluster.DataDir) {
 		if strings.Contains(e.Name, inj.fault.Mode) {
@@ -147,7 +162,8 @@ func (inj *injection) alterRead(n *cluster.Node, change func(c disk.Call, p []by
 		}
 		if what := change(c, p, int(at)); what != "" {
 			done = true
-			what = fmt.Sprintf("%s in a read of %s, %d bytes at %d, from byte %d on", what, c.Path, len(p), c.Offset, at)
+			what = fmt.Sprintf("%s in a read of %s, %d bytes at %d, from byte %d on",
+				what, c.Path, len(p), c.Offset, at)
 			inj.countEffect()
 			inj.Journal.LogEvent("%s: %s", n.Name, what)
 			mark(what)

@@ -36,8 +36,12 @@ func TestStaleReadReturnsOneOldSector(t *testing.T) {
 		length, at int
 		want       string
 	}{
-		{0, 2001, 0, string(now[1500:])}, {0, 2001, 1100, string(now[600:1500]) + string(old[1500:2000]) + "n"}, {0, 2001, 1600, all[:len(all)-1] + "\x00"},
-		{0, 512, 0, "nothing"}, {600, 3, 0, ""}, {1000, 20, 0, "nothing"},
+		{0, 2001, 0, string(now[1500:])},
+		{0, 2001, 1100, string(now[600:1500]) + string(old[1500:2000]) + "n"},
+		{0, 2001, 1600, all[:len(all)-1] + "\x00"},
+		{0, 512, 0, "nothing"},
+		{600, 3, 0, ""},
+		{1000, 20, 0, "nothing"},
 	} {
 		if got := stale(c.offset, c.length, c.at); got != c.want {
 			t.Errorf("%d bytes at %d, from %d on: %q, want %q", c.length, c.offset, c.at, got, c.want)

@@ -16,12 +16,16 @@ import (
 func snapshotFaults() map[string]class {
 	return map[string]class{
 		"left-behind": {
-			line: "a follower is cut off until the leader has deleted log entries that the follower needs, so that it gets a snapshot. In one case of three the follower's disk cannot read a part of that snapshot for a while",
+			line: "a follower is cut off until the leader has deleted log entries that the follower needs, " +
+				"so that it gets a snapshot. In one case of three the follower's disk cannot read a part of that " +
+				"snapshot for a while",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				f := schedule.Fault{Nodes: follower(d), For: d.Between(5*time.Second, 20*time.Second)}
 				if d.IntN(3) == 0 {
-					f.Mode, f.Bytes, f.Amount = badSector, d.Count(100, 30_000), time.Duration(d.Between(100*time.Millisecond, 4*time.Second)).Seconds()
+					f.Mode = badSector
+					f.Bytes = d.Count(100, 30_000)
+					f.Amount = time.Duration(d.Between(100*time.Millisecond, 4*time.Second)).Seconds()
 				}
 				return f
 			},
@@ -36,15 +40,25 @@ func snapshotFaults() map[string]class {
 			line: "as left-behind, and the connections break while the snapshot is being sent",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: follower(d), For: d.Between(6*time.Second, 20*time.Second), Bytes: d.Count(100, 60_000)}
+				return schedule.Fault{
+					Nodes: follower(d),
+					For:   d.Between(6*time.Second, 20*time.Second),
+					Bytes: d.Count(100, 60_000),
+				}
 			},
 			inject: cutSnapshot,
 		},
 		"late-snapshot": {
-			line: "as left-behind, and the snapshot arrives seconds late, after data on newer connections. In half of the cases the leader is stopped at that moment for a while",
+			line: "as left-behind, and the snapshot arrives seconds late, after data on newer connections. " +
+				"In half of the cases the leader is stopped at that moment for a while",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: follower(d), For: d.Between(6*time.Second, 15*time.Second), Amount: time.Duration(d.Between(time.Second, 8*time.Second)).Seconds(), Mode: d.Of("", leaderStops)}
+				return schedule.Fault{
+					Nodes:  follower(d),
+					For:    d.Between(6*time.Second, 15*time.Second),
+					Amount: time.Duration(d.Between(time.Second, 8*time.Second)).Seconds(),
+					Mode:   d.Of("", leaderStops),
+				}
 			},
 			inject: lateSnapshot,
 		},
@@ -69,7 +83,9 @@ func (inj *injection) leaveBehind(compacted func(leader *cluster.Node)) (end fun
 	}
 	// Request snapshots explicitly, because with some flags the leader rarely takes one
 	// automatically.
-	connected := slices.DeleteFunc(inj.Topology.Voters(shard), func(n *cluster.Node) bool { return slices.Contains(inj.nodes, n) })
+	connected := slices.DeleteFunc(inj.Topology.Voters(shard), func(n *cluster.Node) bool {
+		return slices.Contains(inj.nodes, n)
+	})
 	all.began(inj.Timeline.Repeat(func() time.Duration { return 500 * time.Millisecond }, func() {
 		if slices.ContainsFunc(cuts, func(c *scenario) bool { return !c.ended }) {
 			all.began(inj.adminAction(fmt.Sprint("snapshot ", shard), connected, false))
@@ -82,14 +98,23 @@ func (inj *injection) leaveBehind(compacted func(leader *cluster.Node)) (end fun
 // entries from its log.
 func (inj *injection) cutUntilCompaction(r cluster.Replica, compacted func(leader *cluster.Node)) *scenario {
 	cut, n := inj.scenario(), r.Node
-	cut.began(inj.Rules.AddLink(&cluster.LinkRule{Covers: inj.amongNodes(crossing(hostsOf([]*cluster.Node{n}), "both")), Change: func(c *vnet.Conditions) { c.Cut = true }}))
+	cut.began(inj.Rules.AddLink(&cluster.LinkRule{
+		Covers: inj.amongNodes(crossing(hostsOf([]*cluster.Node{n}), "both")),
+		Change: func(c *vnet.Conditions) { c.Cut = true },
+	}))
 	for _, other := range inj.Topology.Voters(r.Shard) {
 		if other == n {
 			continue
 		}
 		// Wait for the second compaction, because the first may delete only entries that the
 		// follower already has.
-		cut.on(schedule.Event{Kind: cluster.OnLog, Node: other.Name, Shard: &r.Shard, Match: "compacting logs", Count: 2}, func(on *cluster.Node) {
+		cut.on(schedule.Event{
+			Kind:  cluster.OnLog,
+			Node:  other.Name,
+			Shard: &r.Shard,
+			Match: "compacting logs",
+			Count: 2,
+		}, func(on *cluster.Node) {
 			if on == inj.Topology.Leaders[r.Shard] {
 				inj.Journal.Reach("log compacted past a follower")
 				compacted(on)
@@ -113,12 +138,13 @@ func (inj *injection) failRestore() (end func()) {
 	c, shard := inj.scenario(), inj.subject()
 	c.began(inj.leaveBehind(func(*cluster.Node) {}))
 	for _, n := range inj.nodes {
-		c.on(schedule.Event{Kind: cluster.OnLog, Node: n.Name, Shard: &shard, Match: "copied to local snapshot"}, func(*cluster.Node) {
-			one := *inj
-			one.nodes = []*cluster.Node{n}
-			endNow := c.began(one.failCalls(unreadableFrom(shard, inj.fault.Bytes)))
-			inj.Timeline.After(seconds(inj.fault.Amount), endNow)
-		})
+		c.on(schedule.Event{Kind: cluster.OnLog, Node: n.Name, Shard: &shard, Match: "copied to local snapshot"},
+			func(*cluster.Node) {
+				one := *inj
+				one.nodes = []*cluster.Node{n}
+				endNow := c.began(one.failCalls(unreadableFrom(shard, inj.fault.Bytes)))
+				inj.Timeline.After(seconds(inj.fault.Amount), endNow)
+			})
 	}
 	return c.end
 }
@@ -129,7 +155,8 @@ func (inj *injection) failRestore() (end func()) {
 func unreadableFrom(shard int, place int64) func(disk.Call) (disk.Verdict, bool) {
 	checked := false
 	return func(c disk.Call) (disk.Verdict, bool) {
-		if c.Kind != disk.Read || path.Base(c.Path) != "state.bin" || cluster.ShardOfPath(c.Path) != shard || c.Offset+int64(c.Bytes) <= place {
+		if c.Kind != disk.Read || path.Base(c.Path) != "state.bin" || cluster.ShardOfPath(c.Path) != shard ||
+			c.Offset+int64(c.Bytes) <= place {
 			return disk.Verdict{}, false
 		}
 		if !checked {
@@ -155,11 +182,12 @@ func cutSnapshot(inj *injection) func() {
 	shard := inj.subject()
 	end := inj.leaveBehind(func(leader *cluster.Node) {
 		sending := inj.scenario()
-		sending.on(schedule.Event{Kind: cluster.OnLog, Node: leader.Name, Shard: &shard, Match: "installing snapshot"}, func(*cluster.Node) {
-			link := inj.Network.Link(leader.Host, inj.nodes[0].Host)
-			link.CutAfter(inj.fault.Bytes, func() { inj.countEffect() })
-			armed = append(armed, link)
-		})
+		sending.on(schedule.Event{Kind: cluster.OnLog, Node: leader.Name, Shard: &shard, Match: "installing snapshot"},
+			func(*cluster.Node) {
+				link := inj.Network.Link(leader.Host, inj.nodes[0].Host)
+				link.CutAfter(inj.fault.Bytes, func() { inj.countEffect() })
+				armed = append(armed, link)
+			})
 		inj.Timeline.After(seconds(8), sending.end)
 	})
 	return func() {
@@ -188,16 +216,17 @@ func lateSnapshot(inj *injection) func() {
 	}
 	c, shard := inj.scenario(), inj.subject()
 	c.began(inj.leaveBehind(func(leader *cluster.Node) {
-		c.on(schedule.Event{Kind: cluster.OnLog, Node: leader.Name, Shard: &shard, Match: "installing snapshot"}, func(*cluster.Node) {
-			held := inj.Network.Hold(leader.Host, inj.nodes[0].Host, 1, inj.draw)
-			release := c.began(func() {
-				if inj.fault.Mode == leaderStops && !c.ended {
-					c.began(inj.pauseFor(leaderPause, inj.ofRole("leader", shard)))
-				}
-				inj.releaseHeld(held)
+		c.on(schedule.Event{Kind: cluster.OnLog, Node: leader.Name, Shard: &shard, Match: "installing snapshot"},
+			func(*cluster.Node) {
+				held := inj.Network.Hold(leader.Host, inj.nodes[0].Host, 1, inj.draw)
+				release := c.began(func() {
+					if inj.fault.Mode == leaderStops && !c.ended {
+						c.began(inj.pauseFor(leaderPause, inj.ofRole("leader", shard)))
+					}
+					inj.releaseHeld(held)
+				})
+				inj.Timeline.After(seconds(inj.fault.Amount), release)
 			})
-			inj.Timeline.After(seconds(inj.fault.Amount), release)
-		})
 	}))
 	return c.end
 }

@@ -24,21 +24,24 @@ func CheckSchedule(s *schedule.Schedule) error {
 	switch {
 	case s.Shards < 1 || s.Nodes < 1:
 		return fmt.Errorf("schedule: %d shards on %d nodes: at least 1 of both is needed", s.Shards, s.Nodes)
-	case s.Spares < 0 || s.Spares > 0 && s.Nodes < 2:
-		return fmt.Errorf("schedule: %d spare nodes and %d others: of a single node, the log is not known", s.Spares, s.Nodes)
+	case s.Spares < 0 || (s.Spares > 0 && s.Nodes < 2):
+		return fmt.Errorf("schedule: %d spare nodes and %d others: of a single node, the log is not known",
+			s.Spares, s.Nodes)
 	case len(s.Quotas) > s.Nodes+s.Spares:
 		return fmt.Errorf("schedule: %d quotas for %d nodes", len(s.Quotas), s.Nodes+s.Spares)
 	case time.Duration(s.Duration) < shortest:
 		return fmt.Errorf("schedule: duration %s: the nodes take %s to start", s.Duration, shortest)
 	case s.Drift < 0 || s.Drift > cluster.MaxDrift:
 		return fmt.Errorf("schedule: drift %v is not between 0 and %v", s.Drift, cluster.MaxDrift)
-	case min(s.Workload.Clients, s.Workload.Bound, s.Workload.Keys, s.Workload.Operations, s.Workload.ValueBytes) < 0 || s.Workload.Rate < 0:
+	case min(s.Workload.Clients, s.Workload.Bound, s.Workload.Keys, s.Workload.Operations, s.Workload.ValueBytes) < 0 ||
+		s.Workload.Rate < 0:
 		return fmt.Errorf("schedule: workload: a number is negative")
 	}
 	if _, err := workload.FeaturesNamed(s.Workload.Features); err != nil {
 		return fmt.Errorf("schedule: workload: %w", err)
 	}
-	if secret := "--secret-file=" + schedule.SecretFile; s.Workload.Has(workload.FeatureTokens) && !slices.Contains(s.Flags, secret) {
+	secret := "--secret-file=" + schedule.SecretFile
+	if s.Workload.Has(workload.FeatureTokens) && !slices.Contains(s.Flags, secret) {
 		return fmt.Errorf("schedule: workload: the feature %s needs the flag %s", workload.FeatureTokens, secret)
 	}
 	if err := checkVoters(s); err != nil {
@@ -112,10 +115,11 @@ func checkNodes(s *schedule.Schedule, name string) error {
 	role, rest, found := strings.Cut(name, ":")
 	shard, err := strconv.Atoi(rest)
 	switch {
-	case name == "all" || !found && isNode(s, name) || steps.IsRole(name):
+	case name == "all" || (!found && isNode(s, name)) || steps.IsRole(name):
 		return nil
 	case !found || !slices.Contains([]string{"leader", "follower", "shard"}, role):
-		return fmt.Errorf("nodes: %q is neither a node such as n1 nor all, leader:0, follower:0, shard:0 or a role", name)
+		return fmt.Errorf("nodes: %q is neither a node such as n1 nor all, leader:0, follower:0, shard:0 or a role",
+			name)
 	case rest == eventShard || rest == busyShard || rest == newestShard:
 		return nil
 	case err != nil || shard < 0 || shard >= mostShards(s):
@@ -155,13 +159,16 @@ func checkEvent(e *schedule.Event) error {
 	case e.Kind == cluster.OnStep && !isStep:
 		return fmt.Errorf("there is no step %q: kvsim probes lists them", e.Match)
 	case !slices.Contains(kinds, e.Kind) && !vm.IsFunction(e.Kind):
-		return fmt.Errorf("there is no event %q: use one of %s, or a system call such as fd_write", e.Kind, strings.Join(kinds, ", "))
-	case e.Hold < 0 || e.Hold > 0 && (e.Kind != cluster.OnStep || !step.IsMessage):
+		return fmt.Errorf("there is no event %q: use one of %s, or a system call such as fd_write",
+			e.Kind, strings.Join(kinds, ", "))
+	case e.Hold < 0 || (e.Hold > 0 && (e.Kind != cluster.OnStep || !step.IsMessage)):
 		return fmt.Errorf("hold %s: it must be positive, and needs a step with a message", time.Duration(e.Hold))
 	case e.Count < 0:
 		return fmt.Errorf("count %d: events are counted from 1", e.Count)
-	case e.Kind == cluster.OnWire && !slices.ContainsFunc(tap.MessageEvents(), func(event string) bool { return strings.Contains(event, e.Match) }):
-		return fmt.Errorf("match %q: no Raft message has this text; use one of: %s", e.Match, strings.Join(tap.MessageEvents(), "; "))
+	case e.Kind == cluster.OnWire &&
+		!slices.ContainsFunc(tap.MessageEvents(), func(event string) bool { return strings.Contains(event, e.Match) }):
+		return fmt.Errorf("match %q: no Raft message has this text; use one of: %s",
+			e.Match, strings.Join(tap.MessageEvents(), "; "))
 	}
 	return nil
 }

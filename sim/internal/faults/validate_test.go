@@ -15,20 +15,39 @@ const second = schedule.Duration(time.Second)
 // TestScheduleWithUnknownNamesIsRefused: the error for an unknown name contains this name.
 func TestScheduleWithUnknownNamesIsRefused(t *testing.T) {
 	good := func() *schedule.Schedule {
-		return &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 2, Nodes: 3, Duration: second, Workload: schedule.Workload{Clients: 1, Keys: 1}, Faults: []schedule.Fault{
-			{ID: "kill", Nodes: []string{"all", "n3", "leader:1", "follower:0", "shard:0"}},
-			{ID: "crash-on-event", On: &schedule.Event{Kind: "wire", Match: "sends entries", Node: "n1", Then: &schedule.Event{Kind: "fd_write", Count: 3}}},
-		}}
+		return &schedule.Schedule{
+			Version:  schedule.Version,
+			Seed:     1,
+			Shards:   2,
+			Nodes:    3,
+			Duration: second,
+			Workload: schedule.Workload{Clients: 1, Keys: 1},
+			Faults: []schedule.Fault{
+				{ID: "kill", Nodes: []string{"all", "n3", "leader:1", "follower:0", "shard:0"}},
+				{
+					ID: "crash-on-event",
+					On: &schedule.Event{
+						Kind:  "wire",
+						Match: "sends entries",
+						Node:  "n1",
+						Then:  &schedule.Event{Kind: "fd_write", Count: 3},
+					},
+				},
+			},
+		}
 	}
 	if err := CheckSchedule(good()); err != nil {
 		t.Fatal(err)
 	}
 	for want, change := range map[string]func(s *schedule.Schedule){
-		`"kil"`:               func(s *schedule.Schedule) { s.Faults[0].ID = "kil" },
-		`"leder:0"`:           func(s *schedule.Schedule) { s.Faults[0].Nodes[2] = "leder:0" },
-		`from 0 to 1`:         func(s *schedule.Schedule) { s.Faults[0].Nodes[2] = "leader:2" },
-		`"n9"`:                func(s *schedule.Schedule) { s.Faults[0].Nodes[1] = "n9" },
-		`no shard 2`:          func(s *schedule.Schedule) { two := 2; s.Faults[1].On.Shard = &two },
+		`"kil"`:       func(s *schedule.Schedule) { s.Faults[0].ID = "kil" },
+		`"leder:0"`:   func(s *schedule.Schedule) { s.Faults[0].Nodes[2] = "leder:0" },
+		`from 0 to 1`: func(s *schedule.Schedule) { s.Faults[0].Nodes[2] = "leader:2" },
+		`"n9"`:        func(s *schedule.Schedule) { s.Faults[0].Nodes[1] = "n9" },
+		`no shard 2`: func(s *schedule.Schedule) {
+			two := 2
+			s.Faults[1].On.Shard = &two
+		},
 		`fault 2`:             func(s *schedule.Schedule) { s.Faults[1].On.Node = "n4" },
 		`"sents"`:             func(s *schedule.Schedule) { s.Faults[1].On.Match = "sents" },
 		`"fd_wriet"`:          func(s *schedule.Schedule) { s.Faults[1].On.Then.Kind = "fd_wriet" },
@@ -50,7 +69,15 @@ func TestScheduleWithUnknownNamesIsRefused(t *testing.T) {
 // TestDrawnSchedulesAreValid: CheckSchedule accepts every schedule that a seed gives.
 func TestDrawnSchedulesAreValid(t *testing.T) {
 	for seed := range uint64(300) {
-		d := schedule.Defaults{Classes: ClassesOf(Tolerated), Rare: ClassesOf(Detectable), Common: CommonClasses(), Lasting: LastingClasses(), Creation: CreationClasses(), Topology: DrawTopology, Aimed: DrawAimed}
+		d := schedule.Defaults{
+			Classes:  ClassesOf(Tolerated),
+			Rare:     ClassesOf(Detectable),
+			Common:   CommonClasses(),
+			Lasting:  LastingClasses(),
+			Creation: CreationClasses(),
+			Topology: DrawTopology,
+			Aimed:    DrawAimed,
+		}
 		if err := CheckSchedule(schedule.Draw(seed, d, DrawFault)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}

@@ -43,7 +43,11 @@ func zoneFaults() map[string]class {
 			line: "all nodes of a zone lose their power at once, or are cut off from the other zones",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.WholeZone(), Mode: d.Of(byPower, "cut"), For: d.Between(time.Second, 6*time.Second)}
+				return schedule.Fault{
+					Nodes: d.WholeZone(),
+					Mode:  d.Of(byPower, "cut"),
+					For:   d.Between(time.Second, 6*time.Second),
+				}
 			},
 			inject: func(inj *injection) func() {
 				if inj.fault.Mode == byPower {
@@ -72,7 +76,12 @@ func drawFiveVoters(d *schedule.Drawer) (list []schedule.Fault) {
 	if d.IntN(2) == 0 {
 		s.Nodes, s.Flags = 5, append(s.Flags, "--replicas=5")
 	} else {
-		list = append(drawNewNodes(d, 2, 0.06), schedule.Fault{ID: cluster.SetReplicas, Mode: "5", At: d.Share(0.1, 0.15), For: actionTime})
+		list = append(drawNewNodes(d, 2, 0.06), schedule.Fault{
+			ID:   cluster.SetReplicas,
+			Mode: "5",
+			At:   d.Share(0.1, 0.15),
+			For:  actionTime,
+		})
 	}
 	if s.Nodes == 5 && d.IntN(3) == 0 {
 		s.Nodes, s.NonVoting = 6, []string{schedule.NodeName(5)}
@@ -83,8 +92,14 @@ func drawFiveVoters(d *schedule.Drawer) (list []schedule.Fault) {
 	// A change that is under way when the faults end may need more nodes than a bare majority.
 	s.Core = s.Core && len(list) == 0
 	for _, at := range []float64{0.4, 0.6, 0.8} {
-		list = append(list, schedule.Fault{ID: d.Of("transfer-cut", "transfer-cut", "transfer-cut", "partition", byPower), At: d.Share(at, at+0.05), For: d.Share(0.08, 0.14),
-			Nodes: []string{"leader:" + shard, "follower:" + shard}, Mode: shard, Amount: 0.002})
+		list = append(list, schedule.Fault{
+			ID:     d.Of("transfer-cut", "transfer-cut", "transfer-cut", "partition", byPower),
+			At:     d.Share(at, at+0.05),
+			For:    d.Share(0.08, 0.14),
+			Nodes:  []string{"leader:" + shard, "follower:" + shard},
+			Mode:   shard,
+			Amount: 0.002,
+		})
 	}
 	if d.IntN(3) == 0 {
 		list = append(list, drawSplits(d)...)
@@ -114,13 +129,20 @@ func drawZones(s *schedule.Schedule) (list []schedule.Fault) {
 		s.Nodes, s.Zones, s.NonVoting = 4, []string{"a", "b", "c", far}, []string{"n4"}
 	}
 	s.Zones = append(s.Zones, d.Of("a", "b", "e"), d.Of("b", "c")) // the zones of the spare nodes
-	s.Workload.Bound = s.Nodes                                     // bind a client to each node, because unbound clients avoid a node that is cut off
+	// bind a client to each node, because unbound clients avoid a node that is cut off
+	s.Workload.Bound = s.Nodes
 	if shard := d.ShardName(); d.IntN(2) == 0 {
 		// Cut off a deposed leader together with its read replicas, which must not count towards a
 		// majority.
 		for _, at := range []float64{0.45, 0.75} {
-			list = append(list, schedule.Fault{ID: "transfer-cut", Mode: shard, Nodes: append([]string{"leader:" + shard}, s.NonVoting...), Amount: 0.002,
-				At: d.Share(at, at+0.05), For: d.Between(700*time.Millisecond, 1300*time.Millisecond)})
+			list = append(list, schedule.Fault{
+				ID:     "transfer-cut",
+				Mode:   shard,
+				Nodes:  append([]string{"leader:" + shard}, s.NonVoting...),
+				Amount: 0.002,
+				At:     d.Share(at, at+0.05),
+				For:    d.Between(700*time.Millisecond, 1300*time.Millisecond),
+			})
 		}
 	}
 	return append(list, drawZoneFaults(d)...)

@@ -19,6 +19,10 @@ func credentialsOf(text string) (workload.Credentials, error) {
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(authority)
 	// Handshakes are slow in WebAssembly, so sessions are resumed, with the cheapest key exchange.
-	config := &tls.Config{RootCAs: trusted, ClientSessionCache: tls.NewLRUClientSessionCache(0), CurvePreferences: []tls.CurveID{tls.X25519}}
+	config := &tls.Config{
+		RootCAs:            trusted,
+		ClientSessionCache: tls.NewLRUClientSessionCache(0),
+		CurvePreferences:   []tls.CurveID{tls.X25519},
+	}
 	return workload.Credentials{Token: secret.AdminToken(), TLS: config}, err
 }

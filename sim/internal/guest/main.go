@@ -41,10 +41,15 @@ func main() {
 	flag.BoolVar(&c.Shared, "shared", false, "use one Go client, which auto-batches the calls")
 	flag.BoolVar(&c.Backups, "backups", false, "take backups from time to time")
 	flag.BoolVar(&c.Restore, "restore", false, "begin with a restore of some keys")
-	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
+	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond,
+		"how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&lifetime, "for", time.Minute, "duration")
-	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, split SHARD [size|load], fill SHARD BYTES, auto-split on|off, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.DurationVar(&catchUp, "catch-up", 0,
+		"how long the watchers of the applications may take to see the last writes")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, "+
+		"read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, "+
+		"split SHARD [size|load], fill SHARD BYTES, auto-split on|off, drain NODE, undrain NODE, "+
+		"remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -77,8 +82,18 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 		if err != nil {
 			return err
 		}
-		report, err := workload.Applications{Features: features, Pause: c.Pause, Tick: c.Tick,
-			Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.broken, ClockError: 0.25, WrongWallClocks: true, CatchUp: catchUp}.Run(ctx)
+		report, err := workload.Applications{
+			Features:        features,
+			Pause:           c.Pause,
+			Tick:            c.Tick,
+			Seed:            c.Seed,
+			Endpoints:       c.Endpoints,
+			Credentials:     c.Credentials,
+			Broken:          r.broken,
+			ClockError:      0.25,
+			WrongWallClocks: true,
+			CatchUp:         catchUp,
+		}.Run(ctx)
 		return errors.Join(err, r.print(map[string]any{"action": name, "reply": report}))
 	case "init":
 		return initCluster(ctx, c)
@@ -87,7 +102,13 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 	case "write-all":
 		return workload.WriteAll(ctx, c, r)
 	}
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: 5 * time.Second})
+	cl, err := client.New(client.Config{
+		Endpoints: c.Endpoints,
+		Dial:      network.Dial,
+		Token:     c.Token,
+		TLS:       c.TLS,
+		Timeout:   5 * time.Second,
+	})
 	if err != nil {
 		return err
 	}
@@ -104,7 +125,14 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 // initCluster asks the nodes in turn to create the cluster, until the cluster exists. It ignores
 // Retry-After, so that runs begin quickly.
 func initCluster(ctx context.Context, c workload.Config) error {
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: 3 * time.Second, Retry: client.RetryPolicy{MaxAttempts: 1}})
+	cl, err := client.New(client.Config{
+		Endpoints: c.Endpoints,
+		Dial:      network.Dial,
+		Token:     c.Token,
+		TLS:       c.TLS,
+		Timeout:   3 * time.Second,
+		Retry:     client.RetryPolicy{MaxAttempts: 1},
+	})
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,10 @@ type Kind []string
 
 // OfRun returns the Kind of the directory of one run.
 func OfRun() Kind {
-	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportDirectory, ReadmeFile, ShrunkFile, traceviewer.File, ViewerOf(ShrunkFile), unfinished}
+	return Kind{
+		ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportDirectory, ReadmeFile, ShrunkFile,
+		traceviewer.File, ViewerOf(ShrunkFile), unfinished,
+	}
 }
 
 // CoverageFile is the profile of a campaign for "go tool cover".
@@ -77,9 +80,14 @@ func (k Kind) MayMake(path string) error {
 		return nil
 	}
 	for _, e := range list {
-		own := func(pattern string) bool { ok, _ := filepath.Match(pattern, e.Name()); return ok }
+		own := func(pattern string) bool {
+			ok, _ := filepath.Match(pattern, e.Name())
+			return ok
+		}
 		if e.Name() != markFile && !slices.ContainsFunc(k, own) {
-			return fmt.Errorf("%s contains %s, which would be deleted: move it away, or name another directory with --out", path, e.Name())
+			return fmt.Errorf(
+				"%s contains %s, which would be deleted: move it away, or name another directory with --out",
+				path, e.Name())
 		}
 	}
 	return err
@@ -152,7 +160,8 @@ Make it shorter, if it fails:    kvsim shrink %[3]s%[4]s
 %[8]s: the log of all nodes and of the simulation
 %[9]s: the operations of the clients
 %[10]s: the writes that the nodes committed
-`, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportDirectory, ScheduleFile, ResultFile, LogFile, HistoryFile, CommitsFile, traceviewer.File)
+`, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportDirectory, ScheduleFile, ResultFile, LogFile, HistoryFile,
+		CommitsFile, traceviewer.File)
 }
 
 // Finish writes the result, history, report and trace viewer, and replaces the files of an earlier
@@ -211,9 +220,14 @@ func (f *Directory) replace() error {
 // failures the report already shows.
 func findings(r *Record) (list []lin.Finding) {
 	told := map[string]bool{"linearizability": true, "porcupine": true, "replay": true, "methods agree": true}
-	for _, f := range slices.SortedStableFunc(slices.Values(r.Failures), func(a, b cluster.Failure) int { return cmp.Compare(a.ShownAt(), b.ShownAt()) }) {
+	for _, f := range slices.SortedStableFunc(slices.Values(r.Failures), func(a, b cluster.Failure) int {
+		return cmp.Compare(a.ShownAt(), b.ShownAt())
+	}) {
 		if !told[f.Oracle] {
-			list = append(list, lin.Finding{At: int64(f.ShownAt() * float64(time.Second)), Text: f.Oracle + ": " + f.Detail})
+			list = append(list, lin.Finding{
+				At:   int64(f.ShownAt() * float64(time.Second)),
+				Text: f.Oracle + ": " + f.Detail,
+			})
 		}
 		told[f.Oracle] = true
 	}
@@ -224,7 +238,8 @@ func findings(r *Record) (list []lin.Finding) {
 // history.
 func besides(s *schedule.Schedule, r *Record) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: nodes %d, shards %d, clients %d, keys %d, faults %d, %s\n", s.Seed, s.Nodes, s.Shards, s.Workload.Clients+s.Workload.Bound, s.Workload.Keys, len(s.Faults), s.Duration)
+	fmt.Fprintf(&b, "seed %d: nodes %d, shards %d, clients %d, keys %d, faults %d, %s\n",
+		s.Seed, s.Nodes, s.Shards, s.Workload.Clients+s.Workload.Bound, s.Workload.Keys, len(s.Faults), s.Duration)
 	if r.Patch != nil {
 		fmt.Fprintf(&b, "with the patch %s (SHA-256 %s)\n", r.Patch.Path, r.Patch.SHA256)
 	}

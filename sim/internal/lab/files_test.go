@@ -31,7 +31,11 @@ func TestOnlySchedulesAreReplaced(t *testing.T) {
 	if err := WriteSchedule(at("empty.json", ""), s); err != nil {
 		t.Errorf("an empty file: %v", err)
 	}
-	for name, text := range map[string]string{"foreign.json": `{"mine": 1}`, "versioned.json": `{"version": 1}`, "notes.txt": "a day's work"} {
+	for name, text := range map[string]string{
+		"foreign.json":   `{"mine": 1}`,
+		"versioned.json": `{"version": 1}`,
+		"notes.txt":      "a day's work",
+	} {
 		file := at(name, text)
 		if err := WriteSchedule(file, s); err == nil || !strings.Contains(err.Error(), "--out") {
 			t.Errorf("%s: %v", name, err)
@@ -63,7 +67,8 @@ func TestRecordKeepsThePatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	back, err := ReadResult(path)
-	if err != nil || back.Seed != 7 || back.Trace != "t" || back.Patch == nil || *back.Patch != *r.Patch || len(back.Patch.SHA256) != 64 {
+	if err != nil || back.Seed != 7 || back.Trace != "t" || back.Patch == nil || *back.Patch != *r.Patch ||
+		len(back.Patch.SHA256) != 64 {
 		t.Errorf("%+v, %v", back, err)
 	}
 }

@@ -56,10 +56,13 @@ func Passes(r *sim.Result) bool { return r.Verdict == sim.Good || r.Verdict == s
 // without it. plainPasses runs a schedule without the patch, and is called only for seeds that have
 // failed. Lower seeds that are still running are allowed to finish, so the result is always the
 // lowest such seed.
-func Hunt(ctx context.Context, patched *Lab, plainPasses func(*schedule.Schedule) (bool, error), c Campaign) (HuntResult, error) {
+func Hunt(
+	ctx context.Context, patched *Lab, plainPasses func(*schedule.Schedule) (bool, error), c Campaign,
+) (HuntResult, error) {
 	var cpu atomic.Int64
 	k, err := hunt(ctx, func(s *schedule.Schedule) *sim.Result {
-		outcome, _ := patched.Do(ctx, Task{Schedule: s, Without: c.Without, CPULimit: huntCPULimit}) // Do returns no error for a task that writes no file
+		// Do returns no error for a task that writes no file
+		outcome, _ := patched.Do(ctx, Task{Schedule: s, Without: c.Without, CPULimit: huntCPULimit})
 		cpu.Add(int64(outcome.CPU))
 		return outcome.Result
 	}, plainPasses, c)
@@ -67,7 +70,12 @@ func Hunt(ctx context.Context, patched *Lab, plainPasses func(*schedule.Schedule
 	return k, err
 }
 
-func hunt(ctx context.Context, one func(*schedule.Schedule) *sim.Result, plainPasses func(*schedule.Schedule) (bool, error), c Campaign) (HuntResult, error) {
+func hunt(
+	ctx context.Context,
+	one func(*schedule.Schedule) *sim.Result,
+	plainPasses func(*schedule.Schedule) (bool, error),
+	c Campaign,
+) (HuntResult, error) {
 	k := HuntResult{Oracles: []string{}, Fired: map[string]int{}, From: c.From, To: c.To, Verdict: Survived}
 	var found *sim.Result
 	var failure error
@@ -77,7 +85,7 @@ func hunt(ctx context.Context, one func(*schedule.Schedule) *sim.Result, plainPa
 		if done != nil && !done(s, r) {
 			return false
 		}
-		if r.Verdict != sim.Failed || found != nil && found.Seed < r.Seed || failure != nil || ctx.Err() != nil {
+		if r.Verdict != sim.Failed || (found != nil && found.Seed < r.Seed) || failure != nil || ctx.Err() != nil {
 			return found == nil && failure == nil
 		}
 		passes, err := plainPasses(s)

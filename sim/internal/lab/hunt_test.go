@@ -14,7 +14,13 @@ import (
 
 func failing(seed uint64) *sim.Result {
 	return &sim.Result{
-		Seed: seed, Verdict: sim.Failed, Trace: "a trace", Memory: "a memory", Outcomes: map[lin.Outcome]int{lin.Applied: 600}, Fired: map[string]int{"kill": 2}, Virtual: 60,
+		Seed:     seed,
+		Verdict:  sim.Failed,
+		Trace:    "a trace",
+		Memory:   "a memory",
+		Outcomes: map[lin.Outcome]int{lin.Applied: 600},
+		Fired:    map[string]int{"kill": 2},
+		Virtual:  60,
 		Failures: []cluster.Failure{{Oracle: "digest"}, {Oracle: "replay"}, {Oracle: "digest"}},
 	}
 }
@@ -53,7 +59,8 @@ func TestLowestFailingSeedIsReported(t *testing.T) {
 		return ok, err
 	}
 	k, err := hunt(t.Context(), one, after, Campaign{From: 1, To: 100, Workers: 3, Done: done})
-	if err != nil || !k.Killed || *k.Seed != 3 || k.Schedule.Seed != 3 || k.Seeds != 3 || k.Virtual != 180 || k.Verdict != Killed {
+	if err != nil || !k.Killed || *k.Seed != 3 || k.Schedule.Seed != 3 || k.Seeds != 3 || k.Virtual != 180 ||
+		k.Verdict != Killed {
 		t.Errorf("%+v, %v; want a kill by seed 3, the third", k, err)
 	}
 	slices.Sort(begun)
@@ -66,19 +73,25 @@ func TestLowestFailingSeedIsReported(t *testing.T) {
 // the patch. If the program without the patch cannot run, the search ends.
 func TestHuntEndsForEveryOutcome(t *testing.T) {
 	fails := func(s *schedule.Schedule) *sim.Result { return failing(s.Seed) }
-	k, err := hunt(t.Context(), fails, func(*schedule.Schedule) (bool, error) { return false, nil }, Campaign{From: 7, To: 9, Workers: 2})
-	if err != nil || k.Killed || k.Seed != nil || k.Seeds != 3 || k.Verdict != Survived || k.Fired["kill"] != 6 || k.Outcomes[lin.Applied] != 1800 {
+	k, err := hunt(t.Context(), fails, func(*schedule.Schedule) (bool, error) { return false, nil },
+		Campaign{From: 7, To: 9, Workers: 2})
+	if err != nil || k.Killed || k.Seed != nil || k.Seeds != 3 || k.Verdict != Survived || k.Fired["kill"] != 6 ||
+		k.Outcomes[lin.Applied] != 1800 {
 		t.Errorf("%+v, %v", k, err)
 	}
 	vague := func(s *schedule.Schedule) *sim.Result {
 		return &sim.Result{Seed: s.Seed, Verdict: []sim.Verdict{sim.Good, sim.Undecided}[s.Seed%2]}
 	}
-	k, err = hunt(t.Context(), vague, func(*schedule.Schedule) (bool, error) { return true, nil }, Campaign{From: 1, To: 5, Workers: 2})
+	k, err = hunt(t.Context(), vague, func(*schedule.Schedule) (bool, error) { return true, nil },
+		Campaign{From: 1, To: 5, Workers: 2})
 	if err != nil || k.Killed || k.Seeds != 5 || k.UndecidedSeeds != 3 {
 		t.Errorf("%+v, %v; want 3 seeds undecided", k, err)
 	}
 	broken, asked := errors.New("no such program"), 0
-	k, err = hunt(t.Context(), fails, func(*schedule.Schedule) (bool, error) { asked++; return false, broken }, Campaign{From: 7, To: 900, Workers: 2})
+	k, err = hunt(t.Context(), fails, func(*schedule.Schedule) (bool, error) {
+		asked++
+		return false, broken
+	}, Campaign{From: 7, To: 900, Workers: 2})
 	if !errors.Is(err, broken) || k.Killed || asked != 1 {
 		t.Errorf("%+v, %v, asked %d times", k, err, asked)
 	}
@@ -87,7 +100,12 @@ func TestHuntEndsForEveryOutcome(t *testing.T) {
 // TestSeedMustPassWithoutThePatch: a failure counts only if the program without the patch passes
 // the same seed.
 func TestSeedMustPassWithoutThePatch(t *testing.T) {
-	for verdict, want := range map[sim.Verdict]bool{sim.Good: true, sim.Vacuous: true, sim.Failed: false, sim.Undecided: false} {
+	for verdict, want := range map[sim.Verdict]bool{
+		sim.Good:      true,
+		sim.Vacuous:   true,
+		sim.Failed:    false,
+		sim.Undecided: false,
+	} {
 		if Passes(&sim.Result{Verdict: verdict}) != want {
 			t.Errorf("a plain run that is %s: passes %t", verdict, !want)
 		}

@@ -57,7 +57,10 @@ func New(ctx context.Context, c Config) (*Lab, error) {
 		return nil, fmt.Errorf("no cache directory: %w", err)
 	}
 	defer c.Build.While(compiling)()
-	return load(ctx, c.Engine, vm.Options{Interpreter: c.Interpreter, Cache: filepath.Join(cache, "kvorum", "machines")}, built)
+	return load(ctx, c.Engine, vm.Options{
+		Interpreter: c.Interpreter,
+		Cache:       filepath.Join(cache, "kvorum", "machines"),
+	}, built)
 }
 
 const compiling = "compiling the programs to VM code (a minute, unless they are in the cache)"
@@ -91,7 +94,9 @@ func (l *Lab) Run(ctx context.Context, s *schedule.Schedule, o cluster.Options) 
 	return r
 }
 
-func (l *Lab) simulate(ctx context.Context, s *schedule.Schedule, o cluster.Options, env []string) (*sim.Result, vm.Counters) {
+func (l *Lab) simulate(
+	ctx context.Context, s *schedule.Schedule, o cluster.Options, env []string,
+) (*sim.Result, vm.Counters) {
 	counters, programs := vm.Counters{}, *l.programs
 	programs.Node, programs.Client = observed{programs.Node, env, counters}, observed{programs.Client, env, counters}
 	o.Programs = &programs
@@ -215,7 +220,13 @@ func (l *Lab) doHere(ctx context.Context, t Task, failed func(cluster.Failure)) 
 
 // emptyResult returns the result of a run that has not finished.
 func emptyResult(s *schedule.Schedule) *sim.Result {
-	return &sim.Result{Seed: s.Seed, Verdict: sim.Undecided, Outcomes: map[lin.Outcome]int{}, Fired: map[string]int{}, Reached: map[string]int{}}
+	return &sim.Result{
+		Seed:     s.Seed,
+		Verdict:  sim.Undecided,
+		Outcomes: map[lin.Outcome]int{},
+		Fired:    map[string]int{},
+		Reached:  map[string]int{},
+	}
 }
 
 // Campaign says which seeds to run, and how.

@@ -34,7 +34,10 @@ func TestDirectoryIsReplacedOnlyIfOurs(t *testing.T) {
 		if s, err := ReadSchedule(path); err != nil || s.Seed != seed {
 			t.Errorf("%s: the schedule is %v, %v", when, s, err)
 		}
-		want := append([]string{markFile, ReadmeFile, CommitsFile, traceviewer.File, HistoryFile, LogFile, ReportDirectory, ResultFile, ScheduleFile}, others...)
+		want := append([]string{
+			markFile, ReadmeFile, CommitsFile, traceviewer.File, HistoryFile, LogFile, ReportDirectory,
+			ResultFile, ScheduleFile,
+		}, others...)
 		var names []string
 		for _, e := range must(os.ReadDir(path)) {
 			names = append(names, e.Name())
@@ -44,10 +47,15 @@ func TestDirectoryIsReplacedOnlyIfOurs(t *testing.T) {
 		}
 	}
 	over := func() *Record {
-		return NewRecord(&sim.Result{Verdict: sim.Good, Viewer: &traceviewer.Run{}, Report: &lin.Report{Verdict: lin.Linearizable}}, nil)
+		return NewRecord(&sim.Result{
+			Verdict: sim.Good,
+			Viewer:  &traceviewer.Run{},
+			Report:  &lin.Report{Verdict: lin.Linearizable},
+		}, nil)
 	}
 	first := begin(1)
-	if _, err := ReadSchedule(path); err == nil || !strings.Contains(err.Error(), "name "+filepath.Join(path, unfinished)) {
+	_, err := ReadSchedule(path)
+	if err == nil || !strings.Contains(err.Error(), "name "+filepath.Join(path, unfinished)) {
 		t.Errorf("only a run that was broken off is there: %v", err)
 	}
 	if err := first.Finish(Draw(1, schedule.Defaults{}), over()); err != nil {
@@ -68,7 +76,8 @@ func TestDirectoryIsReplacedOnlyIfOurs(t *testing.T) {
 	if err := os.WriteFile(notes, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := last.Finish(Draw(4, schedule.Defaults{}), over()); err == nil || !strings.Contains(err.Error(), "notes.txt") {
+	if err := last.Finish(Draw(4, schedule.Defaults{}), over()); err == nil ||
+		!strings.Contains(err.Error(), "notes.txt") {
 		t.Errorf("somebody put a file into it meanwhile: %v", err)
 	}
 	if _, err := NewDirectory(path, &schedule.Schedule{}); err == nil || !strings.Contains(err.Error(), "notes.txt") {
@@ -103,13 +112,25 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &sim.Result{Viewer: &traceviewer.Run{}, Verdict: sim.Vacuous, Vacuous: "3 writes acknowledged", Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []cluster.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
+	r := &sim.Result{
+		Viewer:  &traceviewer.Run{},
+		Verdict: sim.Vacuous,
+		Vacuous: "3 writes acknowledged",
+		Report:  &lin.Report{Verdict: lin.Linearizable},
+		Failures: []cluster.Failure{
+			{Oracle: "digest", At: 2, Detail: "n1 at index 7"},
+			{Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"},
+		},
+	}
 	if err := directory.Finish(&schedule.Schedule{Seed: 4711}, NewRecord(r, nil)); err != nil {
 		t.Fatal(err)
 	}
 	for name, wants := range map[string][]string{
 		// the history does not show this failure
-		"index.html": {"<h1>vacuous: 3 writes acknowledged", "seed 4711", "<b>at 1.5s</b>: stale reads: judged", "<b>at 2s</b>: digest: n1 at index 7"},
+		"index.html": {
+			"<h1>vacuous: 3 writes acknowledged", "seed 4711", "<b>at 1.5s</b>: stale reads: judged",
+			"<b>at 2s</b>: digest: n1 at index 7",
+		},
 		"report.txt": {"seed 4711", "digest: n1 at index 7"},
 	} {
 		text, err := os.ReadFile(filepath.Join(path, ReportDirectory, name))
@@ -127,7 +148,13 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 func results(n int, change func(i int, r *sim.Result)) (list []*sim.Result) {
 	classes, probes := faults.Classes(), sim.Probes()
 	for i := range n {
-		r := &sim.Result{Seed: uint64(i + 1), Verdict: sim.Good, Virtual: 60, Fired: map[string]int{}, Reached: map[string]int{cluster.ProbeLeader: 4, cluster.ProbeInstall: 1, cluster.ProbeLoss: 1}}
+		r := &sim.Result{
+			Seed:    uint64(i + 1),
+			Verdict: sim.Good,
+			Virtual: 60,
+			Fired:   map[string]int{},
+			Reached: map[string]int{cluster.ProbeLeader: 4, cluster.ProbeInstall: 1, cluster.ProbeLoss: 1},
+		}
 		for _, c := range classes {
 			r.Fired[c.ID] = 1
 		}
@@ -160,16 +187,28 @@ func TestSummaryVerdicts(t *testing.T) {
 				r.Fired["partition"] = 0
 			}
 		}, sim.Vacuous},
-		"dead detectable fault":                     {1000, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Vacuous},
-		"detectable fault in one seed of a hundred": {1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%100 == 0) }, sim.Good},
-		"detectable fault in fewer":                 {1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%1000 == 0) }, sim.Vacuous},
-		"too small to judge a rare fault":           {690, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
-		"dead probe":                                {1000, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous},
-		"dead rare probe":                           {7000, func(_ int, r *sim.Result) { delete(r.Reached, "journal damaged") }, sim.Vacuous},
-		"few leaders":                               {judged, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Vacuous},
-		"few snapshots":                             {judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeInstall] = btoi(i%4 == 0) }, sim.Vacuous},
-		"few losses":                                {judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeLoss] = btoi(i%4 == 0) }, sim.Vacuous},
-		"too small to judge all":                    {judged - 1, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Good},
+		"dead detectable fault": {1000, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Vacuous},
+		"detectable fault in one seed of a hundred": {
+			1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%100 == 0) }, sim.Good,
+		},
+		"detectable fault in fewer": {
+			1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%1000 == 0) }, sim.Vacuous,
+		},
+		"too small to judge a rare fault": {690, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
+		"dead probe": {
+			1000, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous,
+		},
+		"dead rare probe": {7000, func(_ int, r *sim.Result) { delete(r.Reached, "journal damaged") }, sim.Vacuous},
+		"few leaders":     {judged, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Vacuous},
+		"few snapshots": {
+			judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeInstall] = btoi(i%4 == 0) }, sim.Vacuous,
+		},
+		"few losses": {
+			judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeLoss] = btoi(i%4 == 0) }, sim.Vacuous,
+		},
+		"too small to judge all": {
+			judged - 1, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Good,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := Summarize(results(c.n, c.change), time.Minute)
@@ -217,7 +256,8 @@ func TestDrawnSchedulesComeBack(t *testing.T) {
 		if err := Draw(seed, schedule.Defaults{}).Write(&second); err != nil || second.String() != first.String() {
 			t.Fatalf("seed %d draws %s and then %s", seed, first.String(), second.String())
 		}
-		if len(s.Faults) > 0 && !slices.IsSortedFunc(s.Faults, func(a, b schedule.Fault) int { return int(a.At - b.At) }) {
+		if len(s.Faults) > 0 &&
+			!slices.IsSortedFunc(s.Faults, func(a, b schedule.Fault) int { return int(a.At - b.At) }) {
 			t.Fatalf("seed %d: faults are not in order", seed)
 		}
 	}

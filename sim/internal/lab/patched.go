@@ -78,7 +78,9 @@ func (l *Lab) Identity() string { return l.worker.executable }
 // of this lab. The path must be absolute.
 func (l *Lab) Tests(ctx context.Context, directory string) (string, error) {
 	output := filepath.Join(l.worker.directory.Name(), fmt.Sprintf("%.8x.test", sha256.Sum256([]byte(directory))))
-	once, _ := l.tests.LoadOrStore(directory, sync.OnceValue(func() error { return build.Tests(ctx, l.sources, directory, output) }))
+	once, _ := l.tests.LoadOrStore(directory, sync.OnceValue(func() error {
+		return build.Tests(ctx, l.sources, directory, output)
+	}))
 	return output, once.(func() error)()
 }
 
@@ -111,7 +113,10 @@ func changedBuild(ctx context.Context, plain build.Config, changes []patch.Chang
 		return plain, &BuildError{fmt.Errorf("does not build: %w", err)}
 	}
 	if !touches {
-		return plain, &BuildError{fmt.Errorf("changes nothing that the VMs run: none of %s is compiled into %s for wasip1", names(changes), strings.Join(build.Packages(), " or "))}
+		return plain, &BuildError{
+			fmt.Errorf("changes nothing that the VMs run: none of %s is compiled into %s for wasip1",
+				names(changes), strings.Join(build.Packages(), " or ")),
+		}
 	}
 	return changed, nil
 }
@@ -137,7 +142,12 @@ func touchesBuild(ctx context.Context, changes []patch.Change, before, after bui
 		if !slices.ContainsFunc(changes, side.has) {
 			continue
 		}
-		files, err := wasm.Files(ctx, wasm.Config{Root: side.config.Root, Work: side.config.Work, Patches: side.config.Patches, Overlay: side.config.Overlay}, build.Packages()...)
+		files, err := wasm.Files(ctx, wasm.Config{
+			Root:    side.config.Root,
+			Work:    side.config.Work,
+			Patches: side.config.Patches,
+			Overlay: side.config.Overlay,
+		}, build.Packages()...)
 		if err != nil {
 			return false, err
 		}
@@ -208,7 +218,8 @@ func patchedCache(directory, hash string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cache of patched programs: %w", err)
 	}
-	if err := errors.Join(syscall.Flock(int(opened.Fd()), syscall.LOCK_SH), os.Chtimes(own, time.Time{}, time.Now()), forget(directory, keptPatched)); err != nil {
+	if err := errors.Join(syscall.Flock(int(opened.Fd()), syscall.LOCK_SH), os.Chtimes(own, time.Time{}, time.Now()),
+		forget(directory, keptPatched)); err != nil {
 		return nil, fmt.Errorf("cache of patched programs: %w", errors.Join(err, opened.Close()))
 	}
 	return opened, nil

@@ -38,7 +38,8 @@ func (k *shrinker) reseed() {
 		}
 		for len(k.best.Schedule.Faults) > fewFaults && (k.tryOtherSeeds(oddFaults) || k.tryOtherSeeds(evenFaults)) {
 		}
-		for k.best.Operations > fewOperations && k.bound() > 1 && k.tryOtherSeeds(func(s *schedule.Schedule) { s.Workload.Operations = k.bound() / 2 }) {
+		for k.best.Operations > fewOperations && k.bound() > 1 &&
+			k.tryOtherSeeds(func(s *schedule.Schedule) { s.Workload.Operations = k.bound() / 2 }) {
 		}
 		for k.best.Operations > fewOperations && k.best.Schedule.Workload.Rate > 2 && k.tryOtherSeeds(slower) {
 		}
@@ -50,7 +51,10 @@ func (k *shrinker) reseed() {
 func (k *shrinker) tryOtherSeeds(change func(*schedule.Schedule)) bool {
 	first := k.best.Schedule.Seed
 	for n := range uint64(reseedTries) {
-		if k.try(func(s *schedule.Schedule) { change(s); s.Seed = first + n }) {
+		if k.try(func(s *schedule.Schedule) {
+			change(s)
+			s.Seed = first + n
+		}) {
 			return true
 		}
 	}

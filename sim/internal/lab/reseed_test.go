@@ -27,8 +27,10 @@ func coincidence(original *schedule.Schedule) func(s *schedule.Schedule) *sim.Re
 		hasFault := slices.ContainsFunc(s.Faults, func(f schedule.Fault) bool { return f.ID == "needed" })
 		h := fnv.New64a()
 		fmt.Fprint(h, s.Seed, s.Duration, s.Workload, len(s.Faults))
-		if hasFault && operations >= 10 && (h.Sum64()%5 == 0 || len(s.Faults) == len(original.Faults) && reflect.DeepEqual(s.Workload, original.Workload) && s.Duration == original.Duration) {
-			r.Verdict, r.Failures = sim.Failed, []cluster.Failure{{Oracle: "linearizability", At: time.Duration(s.Duration).Seconds()}}
+		if hasFault && operations >= 10 && (h.Sum64()%5 == 0 || (len(s.Faults) == len(original.Faults) &&
+			reflect.DeepEqual(s.Workload, original.Workload) && s.Duration == original.Duration)) {
+			r.Verdict = sim.Failed
+			r.Failures = []cluster.Failure{{Oracle: "linearizability", At: time.Duration(s.Duration).Seconds()}}
 		}
 		return r
 	}
@@ -39,13 +41,25 @@ func coincidence(original *schedule.Schedule) func(s *schedule.Schedule) *sim.Re
 func TestShorterScheduleWithAnotherSeedIsFound(t *testing.T) {
 	var faults []schedule.Fault
 	for i := range 24 {
-		f := schedule.Fault{ID: fmt.Sprint("other", i), At: schedule.Duration(2*time.Second + time.Duration(i)*2*time.Second), For: schedule.Duration(time.Second)}
+		f := schedule.Fault{
+			ID:  fmt.Sprint("other", i),
+			At:  schedule.Duration(2*time.Second + time.Duration(i)*2*time.Second),
+			For: schedule.Duration(time.Second),
+		}
 		if i == 17 {
 			f.ID = "needed"
 		}
 		faults = append(faults, f)
 	}
-	s := &schedule.Schedule{Version: schedule.Version, Seed: 7, Shards: 1, Nodes: 3, Duration: schedule.Duration(time.Minute), Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50}, Faults: faults}
+	s := &schedule.Schedule{
+		Version:  schedule.Version,
+		Seed:     7,
+		Shards:   1,
+		Nodes:    3,
+		Duration: schedule.Duration(time.Minute),
+		Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50},
+		Faults:   faults,
+	}
 	how := Shrinking{Oracle: "linearizability"}
 	got := shrink(t.Context(), s, how, coincidence(s))
 	if len(got.Schedule.Faults) > fewFaults || got.Operations > fewOperations {
@@ -68,12 +82,25 @@ func TestShorterScheduleWithAnotherSeedIsFound(t *testing.T) {
 
 // TestShrinkingTerminates: also if the history has more operations than the limit for the clients.
 func TestShrinkingTerminates(t *testing.T) {
-	s := &schedule.Schedule{Version: schedule.Version, Seed: 7, Shards: 1, Nodes: 3, Duration: schedule.Duration(time.Minute), Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50}}
+	s := &schedule.Schedule{
+		Version:  schedule.Version,
+		Seed:     7,
+		Shards:   1,
+		Nodes:    3,
+		Duration: schedule.Duration(time.Minute),
+		Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50},
+	}
 	always := func(s *schedule.Schedule) *sim.Result {
-		return &sim.Result{Seed: s.Seed, Verdict: sim.Failed, Outcomes: map[lin.Outcome]int{lin.Applied: 2*fewOperations + s.Workload.Operations}, Failures: []cluster.Failure{{Oracle: "final writes", At: 99}}}
+		return &sim.Result{
+			Seed:     s.Seed,
+			Verdict:  sim.Failed,
+			Outcomes: map[lin.Outcome]int{lin.Applied: 2*fewOperations + s.Workload.Operations},
+			Failures: []cluster.Failure{{Oracle: "final writes", At: 99}},
+		}
 	}
 	const most = 1000
-	if got := shrink(t.Context(), s, Shrinking{Oracle: "final writes", Runs: most}, always); got.Runs == most || got.Schedule.Workload.Operations > 5 {
+	got := shrink(t.Context(), s, Shrinking{Oracle: "final writes", Runs: most}, always)
+	if got.Runs == most || got.Schedule.Workload.Operations > 5 {
 		t.Errorf("after %d runs: %+v", got.Runs, got.Schedule.Workload)
 	}
 }

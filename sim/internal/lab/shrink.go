@@ -79,7 +79,7 @@ type shrinker struct {
 }
 
 // over reports whether the time or the number of runs is used up.
-func (k *shrinker) over() bool { return k.ctx.Err() != nil || k.Runs > 0 && k.best.Runs >= k.Runs }
+func (k *shrinker) over() bool { return k.ctx.Err() != nil || (k.Runs > 0 && k.best.Runs >= k.Runs) }
 
 func clone(s *schedule.Schedule) *schedule.Schedule {
 	c := *s
@@ -105,7 +105,8 @@ func (k *shrinker) fails(s *schedule.Schedule) bool {
 		k.best.Operations += n
 	}
 	if k.Log != nil {
-		k.Log("%d runs: %d faults, %d operations, %s", k.best.Runs, len(s.Faults), k.best.Operations, time.Duration(s.Duration))
+		k.Log("%d runs: %d faults, %d operations, %s",
+			k.best.Runs, len(s.Faults), k.best.Operations, time.Duration(s.Duration))
 	}
 	return true
 }
@@ -128,7 +129,9 @@ func (k *shrinker) faults() {
 		size := (len(list) + pieces - 1) / pieces
 		cut := false
 		for from := 0; from < len(list) && !cut; from += size {
-			cut = k.try(func(s *schedule.Schedule) { s.Faults = slices.Delete(s.Faults, from, min(from+size, len(list))) })
+			cut = k.try(func(s *schedule.Schedule) {
+				s.Faults = slices.Delete(s.Faults, from, min(from+size, len(list)))
+			})
 		}
 		switch {
 		case cut:

@@ -18,7 +18,8 @@ func TestPatchAppliesToTheSimulator(t *testing.T) {
 		d.add("go.etcd.io/bbolt/new.go", `package bbolt; func init() { println("patched dependency") }`)
 	w := worker{directory: must(os.Open(t.TempDir()))}
 	defer w.directory.Close()
-	if err := w.build(t.Context(), must(patchedBuild(t.Context(), build.Config{Root: d.root}, []byte(text)))); err != nil {
+	err := w.build(t.Context(), must(patchedBuild(t.Context(), build.Config{Root: d.root}, []byte(text))))
+	if err != nil {
 		t.Fatal(err)
 	}
 	said, _ := w.command(t.Context(), Task{}).CombinedOutput() // it fails, as there are no programs

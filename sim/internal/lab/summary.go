@@ -94,10 +94,21 @@ type Seen struct {
 // seed.
 func Summarize(results []*sim.Result, wall time.Duration) Summary {
 	s := Summary{
-		Seeds: len(results), CombinedHash: combinedHash(results), Wall: wall.Seconds(), Verdict: sim.Good,
-		Verdicts: map[sim.Verdict]int{}, Fired: map[string]Seen{}, Reached: map[string]Seen{}, Found: map[string][]uint64{},
+		Seeds:        len(results),
+		CombinedHash: combinedHash(results),
+		Wall:         wall.Seconds(),
+		Verdict:      sim.Good,
+		Verdicts:     map[sim.Verdict]int{},
+		Fired:        map[string]Seen{},
+		Reached:      map[string]Seen{},
+		Found:        map[string][]uint64{},
 		// never nil, so that JSON has [] and not null
-		Failing: []Failing{}, Oracles: []string{}, Dead: []string{}, Scarce: []string{}, Met: overlap.Table{}, NeverMet: []string{},
+		Failing:  []Failing{},
+		Oracles:  []string{},
+		Dead:     []string{},
+		Scarce:   []string{},
+		Met:      overlap.Table{},
+		NeverMet: []string{},
 	}
 	if len(results) == 0 {
 		s.Verdict = sim.Vacuous

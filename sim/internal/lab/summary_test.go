@@ -34,7 +34,8 @@ func fields(t *testing.T, v any) map[string]any {
 func has(t *testing.T, v any, more ...string) {
 	t.Helper()
 	f := fields(t, v)
-	for _, name := range append(more, "trace", "memory", "operations", "faults", "oracles", "verdict", "virtual_seconds", "wall_seconds") {
+	for _, name := range append(more, "trace", "memory", "operations", "faults", "oracles", "verdict",
+		"virtual_seconds", "wall_seconds") {
 		if f[name] == nil {
 			t.Errorf("%q is not there, or null, in %v", name, slices.Sorted(maps.Keys(f)))
 		}
@@ -52,12 +53,14 @@ func TestLastLineHasAllFields(t *testing.T) {
 	has(t, alive, "patch", "killed", "seeds", "from", "to")
 	bad := failing(3)
 	has(t, NewRecord(bad, PatchOf("x.patch", nil)), "patch")
-	killed, _ := hunt(t.Context(), func(*schedule.Schedule) *sim.Result { return bad }, func(*schedule.Schedule) (bool, error) { return true, nil }, Campaign{From: 3, To: 3})
+	killed, _ := hunt(t.Context(), func(*schedule.Schedule) *sim.Result { return bad },
+		func(*schedule.Schedule) (bool, error) { return true, nil }, Campaign{From: 3, To: 3})
 	has(t, killed, "seed")
 	if killed.Trace != bad.Trace || killed.Memory != bad.Memory {
 		t.Errorf("a kill has the hashes %s, %s, its run %s, %s", killed.Trace, killed.Memory, bad.Trace, bad.Memory)
 	}
-	if want := []string{"digest", "replay"}; !slices.Equal(killed.Oracles, want) || !slices.Equal(Summarize([]*sim.Result{good, bad}, 0).Oracles, want) {
+	want := []string{"digest", "replay"}
+	if !slices.Equal(killed.Oracles, want) || !slices.Equal(Summarize([]*sim.Result{good, bad}, 0).Oracles, want) {
 		t.Errorf("oracles %v", killed.Oracles)
 	}
 }
@@ -94,15 +97,21 @@ func TestMissingFaultIsScarceWhileChanceExplainsIt(t *testing.T) {
 func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
 	// Clusters that heal by themselves lose more disks: see sim/SCHEDULE.md.
 	all := faults.ClassesOf(faults.Detectable)
-	rare, with := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return id == "wiped-disk" || id == "wiped-first-node" }), 0
+	rare := slices.DeleteFunc(slices.Clone(all), func(id string) bool {
+		return id == "wiped-disk" || id == "wiped-first-node"
+	})
+	with := 0
 	const seeds = 600
 	for seed := range uint64(seeds) {
-		if slices.ContainsFunc(Draw(seed, schedule.Defaults{}).Faults, func(f schedule.Fault) bool { return slices.Contains(rare, f.ID) }) {
+		if slices.ContainsFunc(Draw(seed, schedule.Defaults{}).Faults, func(f schedule.Fault) bool {
+			return slices.Contains(rare, f.ID)
+		}) {
 			with++
 		}
 	}
 	if want := int(seeds*leastShare) * len(rare); with < want/2 || with > want*2 {
-		t.Errorf("%d of %d seeds have a detectable fault, campaigns are judged by %d: does sim/schedule say otherwise?", with, seeds, want)
+		t.Errorf("%d of %d seeds have a detectable fault, campaigns are judged by %d: does sim/schedule say otherwise?",
+			with, seeds, want)
 	}
 }
 
@@ -110,7 +119,8 @@ func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
 // counted separately.
 func TestGoodRunsBeyondRaftAreCountedApart(t *testing.T) {
 	lucky := &sim.Result{Seed: 4, Verdict: sim.Good, Beyond: []string{"lying-sync"}}
-	if s := Summarize([]*sim.Result{{Seed: 3, Verdict: sim.Good}, lucky, failing(5)}, time.Second); s.GoodBeyondRaft != 1 || s.Verdicts[sim.Good] != 2 {
+	s := Summarize([]*sim.Result{{Seed: 3, Verdict: sim.Good}, lucky, failing(5)}, time.Second)
+	if s.GoodBeyondRaft != 1 || s.Verdicts[sim.Good] != 2 {
 		t.Errorf("%d of %v", s.GoodBeyondRaft, s.Verdicts)
 	}
 }

@@ -121,7 +121,8 @@ func (w *worker) do(ctx context.Context, t Task) (Outcome, error) {
 		outcome.CPU = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
 	if last.Outcome == nil {
-		outcome.Crash = strings.TrimSpace(fmt.Sprintf("the patched simulator ended early (%v) %.1000s", err, stderr.String()))
+		outcome.Crash = strings.TrimSpace(fmt.Sprintf("the patched simulator ended early (%v) %.1000s",
+			err, stderr.String()))
 		outcome.Result.Undecided = outcome.Crash
 	}
 	if last.Error != "" {
@@ -163,7 +164,11 @@ func Work(ctx context.Context, engine NewEngine, stdin io.Reader, stdout io.Writ
 	if err := errors.Join(err1, err2, limitCPU(r.Task.CPULimit)); err != nil {
 		return err
 	}
-	l, err := load(ctx, engine, vm.Options{Cache: r.Directory}, build.Programs{Node: node, Client: client, Hash: filepath.Base(r.Directory)})
+	l, err := load(ctx, engine, vm.Options{Cache: r.Directory}, build.Programs{
+		Node:   node,
+		Client: client,
+		Hash:   filepath.Base(r.Directory),
+	})
 	if err != nil || r.Task.Schedule == nil {
 		return err
 	}

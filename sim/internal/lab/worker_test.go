@@ -27,7 +27,11 @@ func TestCrashOfThePatchedSimulatorIsNoFailure(t *testing.T) {
 		if err := os.WriteFile(w.executable, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		got, err := w.do(t.Context(), Task{Schedule: &schedule.Schedule{}, Env: []string{"V=good"}, FirstFailure: c.firstFailure})
+		got, err := w.do(t.Context(), Task{
+			Schedule:     &schedule.Schedule{},
+			Env:          []string{"V=good"},
+			FirstFailure: c.firstFailure,
+		})
 		if err != nil || got.Result.Verdict != c.verdict || (got.Crash != "") != c.crashed {
 			t.Errorf("%s: %s, crash %q, %v", script, got.Result.Verdict, got.Crash, err)
 		}

@@ -59,13 +59,21 @@ func New(ctx context.Context, c Config) (*Analysis, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Analysis{config: c, combined: combined, tests: tests, opened: []*lab.Lab{combined}, separate: map[string]func() (*lab.Lab, error){}}
+	a := &Analysis{
+		config:   c,
+		combined: combined,
+		tests:    tests,
+		opened:   []*lab.Lab{combined},
+		separate: map[string]func() (*lab.Lab, error){},
+	}
 	a.plain = a.whenNeeded(func() (*lab.Lab, error) { return lab.New(ctx, c.Lab) })
 	identity := combined.Identity() + c.Flags
 	for _, m := range c.Mutants {
 		if leftOut[m.Name] != nil {
 			c.Lab.Build.Say("%s needs a build of its own: %v", m.Name, leftOut[m.Name])
-			a.separate[m.Name] = a.whenNeeded(func() (*lab.Lab, error) { return lab.NewPatched(ctx, c.Lab, []byte(m.Patch)) })
+			a.separate[m.Name] = a.whenNeeded(func() (*lab.Lab, error) {
+				return lab.NewPatched(ctx, c.Lab, []byte(m.Patch))
+			})
 			identity += m.Name + m.Patch
 		}
 	}
@@ -186,7 +194,8 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 	outcome, err := l.Do(ctx, task)
 	r := run{Verdict: outcome.Result.Verdict, Detail: outcome.Result.Reason(), CPU: outcome.CPU}
 	for _, m := range a.config.Mutants {
-		if t.Mutant == "" && (a.separate[m.Name] != nil || slices.Contains(outcome.Counters[patch.Counter(m.Name)], 1)) {
+		if t.Mutant == "" &&
+			(a.separate[m.Name] != nil || slices.Contains(outcome.Counters[patch.Counter(m.Name)], 1)) {
 			r.Reached = append(r.Reached, m.Name)
 		}
 	}
@@ -243,10 +252,12 @@ func (a *Analysis) test(ctx context.Context, l *lab.Lab, t trial) (run, error) {
 		if err != nil {
 			return r, err
 		}
-		cmd := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.timeout="+testTimeout, "-test.run=^"+t.KilledBy+"$")
+		cmd := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.timeout="+testTimeout,
+			"-test.run=^"+t.KilledBy+"$")
 		// Without the RAPID variables, a failing property test would leave a file in the checkout
 		// and spend a long time shrinking its input.
-		cmd.Dir, cmd.Env = directory, append(os.Environ(), patch.Switch(t.Mutant), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms")
+		cmd.Dir = directory
+		cmd.Env = append(os.Environ(), patch.Switch(t.Mutant), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms")
 		out, err := cmd.CombinedOutput()
 		if !bytes.Contains(out, []byte("=== RUN")) || !cmd.ProcessState.Exited() {
 			return r, fmt.Errorf("%s has not run to its end: %v\n%s", t.KilledBy, err, out)

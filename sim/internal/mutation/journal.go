@@ -100,7 +100,7 @@ func (j *journal) failedBaselines() []string {
 	defer j.mu.Unlock()
 	list := []string{}
 	for t, r := range j.ended {
-		if t.Mutant == "" && r.Verdict == sim.Failed || r.PlainFails {
+		if (t.Mutant == "" && r.Verdict == sim.Failed) || r.PlainFails {
 			list = append(list, t.input())
 		}
 	}

@@ -30,7 +30,9 @@ func (l Limits) search(j *journal, name string) (results.Mutant, error) {
 			return results.Mutant{}, err
 		}
 		t := trial{Mutant: name, Seed: seed}
-		if earlier, _ := j.peek(t); earlier.Verdict != "" || baseline.Verdict != sim.Good || baseline.CPU > l.Budget || !slices.Contains(baseline.Reached, name) {
+		earlier, _ := j.peek(t)
+		if earlier.Verdict != "" || baseline.Verdict != sim.Good || baseline.CPU > l.Budget ||
+			!slices.Contains(baseline.Reached, name) {
 			continue
 		}
 		r, err := j.get(t)

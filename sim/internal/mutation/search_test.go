@@ -42,7 +42,16 @@ func TestSearchResumesWithAGreaterBudget(t *testing.T) {
 		}
 		return run{Verdict: s.mutant, CPU: s.cpu, Oracle: "exit"}, nil
 	}
-	killed := results.Mutant{Name: "bug", Seed: 6, Oracle: "exit", Tried: 3, Undecided: 1, Unreached: 1, CPU: 3, HuntCPU: 15}
+	killed := results.Mutant{
+		Name:      "bug",
+		Seed:      6,
+		Oracle:    "exit",
+		Tried:     3,
+		Undecided: 1,
+		Unreached: 1,
+		CPU:       3,
+		HuntCPU:   15,
+	}
 	for _, step := range []struct {
 		budget time.Duration
 		want   results.Mutant
@@ -80,10 +89,13 @@ func TestSeedsRunOnlyIfTheHeaderDoesNotKill(t *testing.T) {
 			{Seed: 1}:                           {Verdict: sim.Good, Reached: []string{"bug"}},
 			{Seed: 1, Mutant: "bug"}:            {Verdict: sim.Failed, Oracle: "exit"},
 		}
-		j, _ := openJournal(filepath.Join(t.TempDir(), "journal"), func(next trial) (run, error) { return runs[next], nil })
+		j, _ := openJournal(filepath.Join(t.TempDir(), "journal"), func(next trial) (run, error) {
+			return runs[next], nil
+		})
 		a := Analysis{config: Config{Limits: Limits{1, 1, time.Hour}}, journal: j}
 		if got, err := a.TryHeaderFirst(mutants.Mutant{Name: "bug", KilledBy: "TestIt"}); got != c.want || err != nil {
-			t.Errorf("the test is %s, and %s with the mutant: %+v (%v), want %+v", c.baseline, c.mutant, got, err, c.want)
+			t.Errorf("the test is %s, and %s with the mutant: %+v (%v), want %+v",
+				c.baseline, c.mutant, got, err, c.want)
 		}
 	}
 }

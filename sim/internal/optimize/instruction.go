@@ -148,7 +148,8 @@ func (r *reader) instruction() instruction {
 		r.take(8)
 	case op == opExtended:
 		i.operand = int64(r.number())
-		known := i.operand <= lastTruncation || i.operand == memoryCopy && r.accept(0, 0) || i.operand == memoryFill && r.accept(0)
+		known := i.operand <= lastTruncation || (i.operand == memoryCopy && r.accept(0, 0)) ||
+			(i.operand == memoryFill && r.accept(0))
 		if !known {
 			r.fail(errUnexpected)
 		}

@@ -17,7 +17,8 @@ import (
 func buildProgram(t testing.TB) []byte {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "program.wasm")
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-o", name, "./testdata/program")
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-o", name,
+		"./testdata/program")
 	build.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
@@ -37,11 +38,13 @@ func run(t *testing.T, program []byte) (output string, memory []byte) {
 	defer engine.Close(t.Context())
 	wasi_snapshot_preview1.MustInstantiate(t.Context(), engine)
 	var printed strings.Builder
-	instance, err := engine.InstantiateWithConfig(t.Context(), program, wazero.NewModuleConfig().WithStderr(&printed).WithStartFunctions())
+	instance, err := engine.InstantiateWithConfig(t.Context(), program,
+		wazero.NewModuleConfig().WithStderr(&printed).WithStartFunctions())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := instance.ExportedFunction("_start").Call(t.Context()); err == nil || !strings.Contains(err.Error(), "exit_code(0)") {
+	if _, err := instance.ExportedFunction("_start").Call(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "exit_code(0)") {
 		t.Fatalf("the program ended with %v: %s", err, &printed)
 	}
 	memory, _ = instance.Memory().Read(0, instance.Memory().Size())

@@ -8,7 +8,9 @@ import (
 )
 
 func TestDamagedFileIsRefused(t *testing.T) {
-	for _, file := range []string{"", "no program", header + "\x0a", header + "\x0a\x05\x01", header + "\x0a\x02\x01\x09"} {
+	for _, file := range []string{
+		"", "no program", header + "\x0a", header + "\x0a\x05\x01", header + "\x0a\x02\x01\x09",
+	} {
 		if _, err := Program([]byte(file)); err == nil {
 			t.Errorf("%q is accepted", file)
 		}

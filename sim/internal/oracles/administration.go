@@ -41,7 +41,8 @@ func (ad *administration) recordAction(command string, c *cluster.Client) {
 		} else if c.Code == 0 && len(c.Replies) > 0 {
 			a.outcome = wire.Applied
 			if why := ad.wrongReply(a, c.Replies[0]); why != "" {
-				ad.Journal.Fail("administration", fmt.Sprintf("%q was answered with %s, but %s", command, c.Replies[0], why))
+				ad.Journal.Fail("administration",
+					fmt.Sprintf("%q was answered with %s, but %s", command, c.Replies[0], why))
 			}
 		}
 		ad.Journal.LogEvent("action %q: %s %s", command, a.outcome, strings.TrimSpace(c.Errors.String()))
@@ -82,7 +83,8 @@ func (ad *administration) wrongTransfer(a *action, reply wire.TransferReply) str
 	switch shard := int(reply.Shard); {
 	case len(a.words) > 2 && reply.Leader != a.words[2]:
 		return "that is another node"
-	case leader != nil && reply.From != reply.Leader && !leader.Leads[shard] && ad.Topology.Elected[cluster.Replica{Shard: shard, Node: leader}] < a.began:
+	case leader != nil && reply.From != reply.Leader && !leader.Leads[shard] &&
+		ad.Topology.Elected[cluster.Replica{Shard: shard, Node: leader}] < a.began:
 		return "that node has not led since"
 	}
 	return ""
@@ -93,7 +95,8 @@ func (ad *administration) missingSnapshot(shard int, indexes map[string]uint64) 
 		if indexes[n.Name] == 0 || n.IsDamaged() || ad.Rules.IsDisturbed(n) {
 			continue
 		}
-		if image, err := (cluster.Replica{Shard: shard, Node: n}).Image(); err == nil && image.HasLog && image.SnapshotIndex() < indexes[n.Name] {
+		image, err := (cluster.Replica{Shard: shard, Node: n}).Image()
+		if err == nil && image.HasLog && image.SnapshotIndex() < indexes[n.Name] {
 			return fmt.Sprintf("the newest durable snapshot of %s has the index %d", n.Name, image.SnapshotIndex())
 		}
 	}
@@ -114,11 +117,13 @@ func (ad *administration) contradictedAction(table wire.Table, automaticSplits i
 		}
 	}
 	if len(table.Shards) > most {
-		return fmt.Sprintf("there are %d shards, and the splits that were not refused give at most %d", len(table.Shards), most)
+		return fmt.Sprintf("there are %d shards, and the splits that were not refused give at most %d",
+			len(table.Shards), most)
 	}
 	for _, n := range ad.Topology.Alive() {
 		last, state := "remove", "no node of the cluster"
-		if i := slices.IndexFunc(table.Nodes, func(known wire.Node) bool { return known.Name == n.Name }); i >= 0 && table.Nodes[i].Draining {
+		i := slices.IndexFunc(table.Nodes, func(known wire.Node) bool { return known.Name == n.Name })
+		if i >= 0 && table.Nodes[i].Draining {
 			last, state = "drain", "being drained"
 		} else if i >= 0 {
 			last, state = "undrain", "an ordinary node"

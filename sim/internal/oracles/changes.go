@@ -41,7 +41,8 @@ func (lv *liveness) eventually(oracle string, limit time.Duration, problem func(
 // that were reported to the administrators, that lost replicas are replaced, and that logs are
 // compacted.
 func (lv *liveness) checkChangesEnd() {
-	if lv.Journal.Stopped || slices.ContainsFunc(lv.Topology.Nodes, func(n *cluster.Node) bool { return n.BeyondRaft }) {
+	if lv.Journal.Stopped ||
+		slices.ContainsFunc(lv.Topology.Nodes, func(n *cluster.Node) bool { return n.BeyondRaft }) {
 		return
 	}
 	lv.nemesis.HealAll()
@@ -131,14 +132,18 @@ func (lv *liveness) misplaced(table wire.Table) string {
 		for _, id := range voters {
 			on[tap.NodeOf(id)] = slices.Contains(usable, tap.NodeOf(id))
 		}
-		if want := min(int(table.Settings.Replicas), len(usable)); len(voters) != want || len(on) != want || slices.ContainsFunc(voters, func(id string) bool { return !on[tap.NodeOf(id)] }) {
-			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q", shard, voters, want, usable)
+		want := min(int(table.Settings.Replicas), len(usable))
+		if len(voters) != want || len(on) != want ||
+			slices.ContainsFunc(voters, func(id string) bool { return !on[tap.NodeOf(id)] }) {
+			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q",
+				shard, voters, want, usable)
 		}
 		for _, n := range lv.Topology.Alive() {
 			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaDirectory(wire.Shard(shard)))
 			has := missing == 0
 			if _, votes := on[n.Name]; has != (votes || slices.Contains(lv.Topology.ReadReplicas(shard), n)) {
-				return fmt.Sprintf("shard %d has the voters %q, and %s has a directory for it: %t", shard, voters, n.Name, has)
+				return fmt.Sprintf("shard %d has the voters %q, and %s has a directory for it: %t",
+					shard, voters, n.Name, has)
 			}
 		}
 	}

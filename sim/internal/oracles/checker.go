@@ -19,7 +19,11 @@ type Checker struct {
 // NewChecker attaches the oracles to the cluster of x. It must be called before the nodes start.
 func NewChecker(x *faults.Nemesis) *Checker {
 	c := x.Cluster
-	disks := &diskChecker{Cluster: c, images: map[cluster.Replica]*nodedisk.Image{}, records: map[*cluster.Node]*nodedisk.Node{}}
+	disks := &diskChecker{
+		Cluster: c,
+		images:  map[cluster.Replica]*nodedisk.Image{},
+		records: map[*cluster.Node]*nodedisk.Node{},
+	}
 	c.Supervisor.Observers = append(c.Supervisor.Observers, disks)
 	actions := &administration{Cluster: c}
 	c.Clients.OnAction = actions.recordAction

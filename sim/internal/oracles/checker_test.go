@@ -54,15 +54,58 @@ func TestEachMethodReportsItsOwnOracle(t *testing.T) {
 		undecided bool
 		without   string
 	}{
-		"good":                     {lin.Report{Verdict: lin.Linearizable, Judged: 1, Keys: []lin.KeyReport{key(lin.Linearizable, lin.Linearizable)}}, nil, false, ""},
-		"both see it":              {lin.Report{Verdict: lin.Violation, Judged: 1, Keys: []lin.KeyReport{key(lin.Violation, lin.Violation)}}, []string{"linearizability", "porcupine", "replay"}, false, ""},
-		"the replay alone":         {lin.Report{Verdict: lin.Violation, Judged: 1, Keys: []lin.KeyReport{key(lin.Linearizable, lin.Violation)}}, []string{"linearizability", "replay"}, false, ""},
-		"the methods don't agree":  {lin.Report{Verdict: lin.Disagreement, Judged: 1, Keys: []lin.KeyReport{key(lin.Violation, lin.Linearizable)}}, []string{"methods agree", "porcupine"}, false, ""},
-		"one of both says nothing": {lin.Report{Verdict: lin.Violation, Judged: 1, Keys: []lin.KeyReport{key(lin.Violation, lin.Violation)}}, []string{"linearizability", "replay"}, false, "porcupine"},
-		"undecided":                {lin.Report{Verdict: lin.Undecided, Judged: 1, Keys: []lin.KeyReport{key(lin.Undecided, lin.Undecided)}}, nil, true, ""},
+		"good": {
+			lin.Report{
+				Verdict: lin.Linearizable,
+				Judged:  1,
+				Keys:    []lin.KeyReport{key(lin.Linearizable, lin.Linearizable)},
+			},
+			nil,
+			false,
+			"",
+		},
+		"both see it": {
+			lin.Report{Verdict: lin.Violation, Judged: 1, Keys: []lin.KeyReport{key(lin.Violation, lin.Violation)}},
+			[]string{"linearizability", "porcupine", "replay"},
+			false,
+			"",
+		},
+		"the replay alone": {
+			lin.Report{Verdict: lin.Violation, Judged: 1, Keys: []lin.KeyReport{key(lin.Linearizable, lin.Violation)}},
+			[]string{"linearizability", "replay"},
+			false,
+			"",
+		},
+		"the methods don't agree": {
+			lin.Report{
+				Verdict: lin.Disagreement,
+				Judged:  1,
+				Keys:    []lin.KeyReport{key(lin.Violation, lin.Linearizable)},
+			},
+			[]string{"methods agree", "porcupine"},
+			false,
+			"",
+		},
+		"one of both says nothing": {
+			lin.Report{Verdict: lin.Violation, Judged: 1, Keys: []lin.KeyReport{key(lin.Violation, lin.Violation)}},
+			[]string{"linearizability", "replay"},
+			false,
+			"porcupine",
+		},
+		"undecided": {
+			lin.Report{Verdict: lin.Undecided, Judged: 1, Keys: []lin.KeyReport{key(lin.Undecided, lin.Undecided)}},
+			nil,
+			true,
+			"",
+		},
 		"nothing was to be judged": {lin.Report{Verdict: lin.Undecided}, nil, false, ""},
 	} {
-		w := NewChecker(faults.NewNemesis(cluster.New(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3}, cluster.Options{Without: []string{"exit", c.without}})))
+		w := NewChecker(faults.NewNemesis(cluster.New(&schedule.Schedule{
+			Version: schedule.Version,
+			Seed:    1,
+			Shards:  1,
+			Nodes:   3,
+		}, cluster.Options{Without: []string{"exit", c.without}})))
 		undecided := w.applyVerdict(c.report)
 		var fired []string
 		for _, f := range w.Journal.Failures {
@@ -88,7 +131,8 @@ func TestStopwatchThatRunsTooFastIsReported(t *testing.T) {
 		data := store.AppendEntry(nil, store.Entry{Stopwatch: store.Reading{Term: stopwatchTerm, Elapsed: shown}})
 		return tap.Entry{Entry: commitlog.Entry{Term: term, Data: data}, Sent: sent, Election: min(sent, 5*second)}
 	}
-	first := tap.Entry{Entry: commitlog.Entry{Term: 2, Type: 1, Data: []byte("raft's own")}, Sent: 6 * second} // after a slow fsync
+	// after a slow fsync
+	first := tap.Entry{Entry: commitlog.Entry{Term: 2, Type: 1, Data: []byte("raft's own")}, Sent: 6 * second}
 	for name, c := range map[string]struct {
 		entry tap.Entry
 		wrong bool
@@ -100,7 +144,7 @@ func TestStopwatchThatRunsTooFastIsReported(t *testing.T) {
 		"another term's, not counted": {entry(2, 1, 9000, 6*second), false},
 	} {
 		at, reason := fastStopwatch([]tap.Entry{entry(1, 1, 0, second), first, c.entry})
-		if (reason != "") != c.wrong || c.wrong && at != c.entry.Sent {
+		if (reason != "") != c.wrong || (c.wrong && at != c.entry.Sent) {
 			t.Errorf("%s: %q at %v", name, reason, at)
 		}
 	}
@@ -123,8 +167,20 @@ func TestRepliesAboutForeignSlotsAreReported(t *testing.T) {
 		shard wire.Shard
 		index uint64
 		good  bool
-	}{{lin.Get, 0, 9, true}, {lin.Get, 0, 10, false}, {lin.Put, 0, 10, true}, {lin.Put, 0, 11, false}, {lin.Get, 2, 1, true}, {lin.Put, 1, 5, false}} {
-		op := lin.Operation{Kind: c.kind, Key: "\x02", Output: lin.Output{Result: lin.OK}, Receipt: &lin.Receipt{Shard: uint32(c.shard), Index: c.index}}
+	}{
+		{lin.Get, 0, 9, true},
+		{lin.Get, 0, 10, false},
+		{lin.Put, 0, 10, true},
+		{lin.Put, 0, 11, false},
+		{lin.Get, 2, 1, true},
+		{lin.Put, 1, 5, false},
+	} {
+		op := lin.Operation{
+			Kind:    c.kind,
+			Key:     "\x02",
+			Output:  lin.Output{Result: lin.OK},
+			Receipt: &lin.Receipt{Shard: uint32(c.shard), Index: c.index},
+		}
 		if logs.mayAnswer(&op) != c.good {
 			t.Errorf("%+v", c)
 		}
@@ -135,7 +191,12 @@ func TestRepliesAboutForeignSlotsAreReported(t *testing.T) {
 // time then stands still, so the recovery must not wait or start more clients. These runs have no
 // programs to start.
 func TestRecoveryStopsWithTheRun(t *testing.T) {
-	w := NewChecker(faults.NewNemesis(cluster.New(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3}, cluster.Options{Until: "digest"})))
+	w := NewChecker(faults.NewNemesis(cluster.New(&schedule.Schedule{
+		Version: schedule.Version,
+		Seed:    1,
+		Shards:  1,
+		Nodes:   3,
+	}, cluster.Options{Until: "digest"})))
 	w.Journal.Fail("digest", "in the recovery")
 	w.liveness.check()
 	if len(w.Clients.Started) > 0 || len(w.Journal.Failures) != 1 {
@@ -146,7 +207,12 @@ func TestRecoveryStopsWithTheRun(t *testing.T) {
 // TestNodeThatForwardsOwnReadsIsReported: a node that forwards all reads of its own shards does not
 // work, although its clients get replies.
 func TestNodeThatForwardsOwnReadsIsReported(t *testing.T) {
-	w := NewChecker(faults.NewNemesis(cluster.New(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 2, Nodes: 6}, cluster.Options{})))
+	w := NewChecker(faults.NewNemesis(cluster.New(&schedule.Schedule{
+		Version: schedule.Version,
+		Seed:    1,
+		Shards:  2,
+		Nodes:   6,
+	}, cluster.Options{})))
 	read := func(client int, key, node string) lin.Operation {
 		return lin.Operation{Kind: lin.Get, Client: client, Key: key, Node: node, Output: lin.Output{Result: lin.OK}}
 	}
@@ -158,7 +224,8 @@ func TestNodeThatForwardsOwnReadsIsReported(t *testing.T) {
 		read(1002, "b", "n1"), // answers the client of another node
 	}
 	asked := w.Topology.Voters(0)
-	if got := w.liveness.answeredElsewhere(asked[:2], reads, 1000, w.liveness.itselfIfVoter); len(got) != 1 || got[0] != asked[1] {
+	got := w.liveness.answeredElsewhere(asked[:2], reads, 1000, w.liveness.itselfIfVoter)
+	if len(got) != 1 || got[0] != asked[1] {
 		t.Errorf("%v left reads to others, want n2", got)
 	}
 }

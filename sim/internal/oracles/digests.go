@@ -22,11 +22,14 @@ const digestsEvery = 10 * time.Second
 // watchDigests periodically asks the nodes for their applied indexes and the hashes of their
 // states, until the faults end. In a short run it asks after each third of the run.
 func (lc *LogChecker) watchDigests() {
-	lc.Timeline.Repeat(func() time.Duration { return min(digestsEvery, time.Duration(lc.Schedule.Duration)/3) }, func() {
+	lc.Timeline.Repeat(func() time.Duration {
+		return min(digestsEvery, time.Duration(lc.Schedule.Duration)/3)
+	}, func() {
 		if lc.Events.Over {
 			return
 		}
-		c := lc.Clients.Start(lc.Clients.Host, cluster.Endpoints(lc.Topology.Founders()), "-action", "status", "-for", "5s")
+		c := lc.Clients.Start(lc.Clients.Host, cluster.Endpoints(lc.Topology.Founders()), "-action", "status",
+			"-for", "5s")
 		c.OnExit = func() { lc.readDigests(c) }
 		lc.Timeline.After(5*time.Second, c.VM.Kill)
 	})
@@ -46,7 +49,9 @@ func (lc *LogChecker) readDigests(c *cluster.Client) (wire.ClusterStatus, error)
 	for _, shard := range status.Shards {
 		for _, r := range slices.Concat(shard.Replicas, shard.ReadReplicas) {
 			if n := lc.Topology.Node(r.ID); r.Status != nil && n != nil && !n.BeyondRaft {
-				lc.reportedDigests = append(lc.reportedDigests, reportedDigest{r.ID, int(shard.Shard), r.Status.AppliedIndex, r.Status.Digest, lc.Timeline.Now()})
+				lc.reportedDigests = append(lc.reportedDigests, reportedDigest{
+					r.ID, int(shard.Shard), r.Status.AppliedIndex, r.Status.Digest, lc.Timeline.Now(),
+				})
 			}
 		}
 	}
@@ -64,11 +69,17 @@ type reportedDigest struct {
 
 // checkDigests compares what the replicas of a shard have reported with the model.
 func (lc *LogChecker) checkDigests(log CommittedLog) {
-	reports := slices.DeleteFunc(slices.Clone(lc.reportedDigests), func(r reportedDigest) bool { return r.shard != int(log.Shard) })
+	reports := slices.DeleteFunc(slices.Clone(lc.reportedDigests), func(r reportedDigest) bool {
+		return r.shard != int(log.Shard)
+	})
 	slices.SortStableFunc(reports, func(a, b reportedDigest) int { return cmp.Compare(a.index, b.index) })
-	for _, r := range slices.CompactFunc(reports, func(a, b reportedDigest) bool { return a.index == b.index && a.digest == b.digest }) {
+	for _, r := range slices.CompactFunc(reports, func(a, b reportedDigest) bool {
+		return a.index == b.index && a.digest == b.digest
+	}) {
 		if want := log.DigestAt(r.index); want != "" && want != r.digest {
-			lc.Journal.FailSince(r.at, "digest", fmt.Sprintf("%s at index %d of shard %d has digest %s, the model has %s", r.source, r.index, r.shard, r.digest, want))
+			lc.Journal.FailSince(r.at, "digest", fmt.Sprintf(
+				"%s at index %d of shard %d has digest %s, the model has %s",
+				r.source, r.index, r.shard, r.digest, want))
 		}
 	}
 }
@@ -84,14 +95,17 @@ type seenSnapshot struct {
 
 // checkSnapshots compares the whole content of a shard's snapshots with the model.
 func (lc *LogChecker) checkSnapshots(log CommittedLog) {
-	all := slices.DeleteFunc(slices.Clone(lc.disks.diskSnapshots), func(s seenSnapshot) bool { return s.shard != log.Shard })
+	all := slices.DeleteFunc(slices.Clone(lc.disks.diskSnapshots), func(s seenSnapshot) bool {
+		return s.shard != log.Shard
+	})
 	for _, s := range lc.Tap.Snapshots(log.Shard) {
 		all = append(all, seenSnapshot{"a snapshot that was sent", log.Shard, s.Index, s.State, 0})
 	}
 	slices.SortStableFunc(all, func(a, b seenSnapshot) int { return cmp.Compare(a.index, b.index) })
 	for _, s := range all {
 		if err := commitlog.CompareState(s.state, log.StateAt(s.index)); err != nil {
-			lc.Journal.FailSince(s.at, "snapshot content", fmt.Sprintf("shard %d, entry %d: %s: %v", s.shard, s.index, s.source, err))
+			lc.Journal.FailSince(s.at, "snapshot content",
+				fmt.Sprintf("shard %d, entry %d: %s: %v", s.shard, s.index, s.source, err))
 		}
 	}
 }

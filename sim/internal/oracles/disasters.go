@@ -54,7 +54,12 @@ func (ds *disasters) planDisasters() {
 }
 
 func (ds *disasters) copySurvivors(nodes []*cluster.Node) *disaster {
-	d := &disaster{at: ds.Timeline.Elapsed(), isAll: len(nodes) == len(ds.Topology.Nodes), disk: disk.New(), committed: map[wire.Shard]uint64{}}
+	d := &disaster{
+		at:        ds.Timeline.Elapsed(),
+		isAll:     len(nodes) == len(ds.Topology.Nodes),
+		disk:      disk.New(),
+		committed: map[wire.Shard]uint64{},
+	}
 	for _, shard := range ds.Topology.ShardNumbers() {
 		d.committed[wire.Shard(shard)] = ds.Tap.CommitIndex(wire.Shard(shard))
 	}
@@ -121,10 +126,14 @@ func (ds *disasters) runRecover(d *disaster) (*recovered, error) {
 	d.disk.Hash(before)
 	done := false
 	m := ds.Launcher.Start(vm.Config{
-		Program: ds.Launcher.Programs.Node, Args: append([]string{"kvorum", "recover", "--output=-"}, d.survivors...),
-		Disk: d.disk, Host: ds.Clients.Host, Clock: vm.NewClock(), Random: ds.Schedule.Random("random/recover", ds.Launcher.Count),
-		Output: func(fd int, b []byte) { output[fd].Write(b) },
-		Exited: func(int, error) { done = true },
+		Program: ds.Launcher.Programs.Node,
+		Args:    append([]string{"kvorum", "recover", "--output=-"}, d.survivors...),
+		Disk:    d.disk,
+		Host:    ds.Clients.Host,
+		Clock:   vm.NewClock(),
+		Random:  ds.Schedule.Random("random/recover", ds.Launcher.Count),
+		Output:  func(fd int, b []byte) { output[fd].Write(b) },
+		Exited:  func(int, error) { done = true },
 	})
 	ds.Advance(ds.Timeline.Now().Add(convergenceTime), func() bool { return done })
 	m.Kill()

@@ -64,7 +64,8 @@ func (r *recovered) check(d *disaster, logs CommittedLogs, reach func(probe stri
 		case slices.Contains(r.Loss.StaleShards, s.Shard):
 			reach("recovered from a minority")
 			if s.CommitIndex > max(d.committed[s.Shard], 1) {
-				return fmt.Errorf("shard %d is said to be committed up to %d, and was up to %d", s.Shard, s.CommitIndex, d.committed[s.Shard])
+				return fmt.Errorf("shard %d is said to be committed up to %d, and was up to %d",
+					s.Shard, s.CommitIndex, d.committed[s.Shard])
 			}
 			if s.CommitIndex > 0 {
 				states[i], _ = logs.stateAt(s.Shard, s.CommitIndex)
@@ -99,17 +100,20 @@ func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
 			if !isOwned {
 				continue
 			}
-			slot, at := bucket/store.BucketsPerSlot, slices.IndexFunc(taken, func(p *model.Buckets) bool { return p[bucket] })
+			slot := bucket / store.BucketsPerSlot
+			at := slices.IndexFunc(taken, func(p *model.Buckets) bool { return p[bucket] })
 			if at < 0 {
-				if d.isAll || len(r.Shards) > 0 && !slices.Contains(r.Loss.MissingSlots, slot) {
+				if d.isAll || (len(r.Shards) > 0 && !slices.Contains(r.Loss.MissingSlots, slot)) {
 					return fmt.Errorf("slot %d of shard %d is missing", slot, owner)
 				}
 				continue
 			}
 			s := r.Shards[at] // if s has a higher number than owner, it got the bucket in a later split
-			isBehind := s.Shard < owner || s.Shard == owner && (s.Index < index || s.Term < term)
+			isBehind := s.Shard < owner || (s.Shard == owner && (s.Index < index || s.Term < term))
 			if isBehind && (d.isAll || !slices.Contains(r.Loss.StaleShards, s.Shard)) {
-				return fmt.Errorf("slot %d was committed up to entry %d of shard %d, and is taken from entry %d of shard %d", slot, index, owner, s.Index, s.Shard)
+				return fmt.Errorf(
+					"slot %d was committed up to entry %d of shard %d, and is taken from entry %d of shard %d",
+					slot, index, owner, s.Index, s.Shard)
 			}
 		}
 	}
@@ -145,7 +149,10 @@ func finishOpenTransactions(states []*model.Shard, uncertain map[string]bool, re
 				uncertain[key] = true
 			}
 			if isDecided {
-				finish := store.Command{Kind: store.CommandFinish, Transaction: &store.Transaction{ID: lock.ID, Decision: decision, Keys: [][]byte{lock.Key}}}
+				finish := store.Command{
+					Kind:        store.CommandFinish,
+					Transaction: &store.Transaction{ID: lock.ID, Decision: decision, Keys: [][]byte{lock.Key}},
+				}
 				entry.Commands = append(entry.Commands, finish)
 			}
 		}
@@ -165,7 +172,9 @@ func (r *recovered) checkRows(s archive.Shard, want *model.Shard, uncertain map[
 		}
 		row, present := want.Get(key)
 		if got, has := r.rows[key]; has != present || !bytes.Equal(got.Value, row.Value) {
-			return fmt.Errorf("key %q of shard %d is not reported, and has revision %d (%.40q); the committed log gives %d (%.40q)", key, s.Shard, got.Revision, got.Value, row.Revision, row.Value)
+			return fmt.Errorf(
+				"key %q of shard %d is not reported, and has revision %d (%.40q); the committed log gives %d (%.40q)",
+				key, s.Shard, got.Revision, got.Value, row.Revision, row.Value)
 		}
 	}
 	return nil

@@ -29,10 +29,13 @@ func (m *diskChecker) addDiskSnapshots(r cluster.Replica, image *nodedisk.Image)
 		}
 		machine := store.New()
 		if err := machine.Restore(bytes.NewReader(s.State)); err != nil {
-			m.Journal.Fail("disk-snapshot", fmt.Sprintf("%s has the checksum of its description and can't be restored: %v", name, err))
+			m.Journal.Fail("disk-snapshot",
+				fmt.Sprintf("%s has the checksum of its description and can't be restored: %v", name, err))
 			continue
 		}
-		m.diskSnapshots = append(m.diskSnapshots, seenSnapshot{name, wire.Shard(r.Shard), s.Index, machine.View(), m.Timeline.Now()})
+		m.diskSnapshots = append(m.diskSnapshots, seenSnapshot{
+			name, wire.Shard(r.Shard), s.Index, machine.View(), m.Timeline.Now(),
+		})
 	}
 }
 

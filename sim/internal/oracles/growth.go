@@ -74,10 +74,12 @@ func (s spread) againstCapacity() string {
 				continue
 			}
 			if full := s.fullness(r.Node, 0); full > almostFull {
-				return fmt.Sprintf("%s is %.0f %% full, and %s has room for shard %d", r.Node.Name, 100*full, other.Name, r.Shard)
+				return fmt.Sprintf("%s is %.0f %% full, and %s has room for shard %d",
+					r.Node.Name, 100*full, other.Name, r.Shard)
 			}
 			if 1.01*density(other, 1) < density(r.Node, 0) {
-				return fmt.Sprintf("%s has too many replicas for its quota: %s could take shard %d", r.Node.Name, other.Name, r.Shard)
+				return fmt.Sprintf("%s has too many replicas for its quota: %s could take shard %d",
+					r.Node.Name, other.Name, r.Shard)
 			}
 		}
 	}
@@ -91,7 +93,9 @@ func (s spread) missingSplit(settings wire.Settings, plan wire.PlacementPlan) st
 		return ""
 	}
 	for _, shard := range shards {
-		isRefused := slices.ContainsFunc(plan.AutomaticSplits, func(a wire.AutomaticSplit) bool { return int(a.Shard) == shard && a.Refusal != "" })
+		isRefused := slices.ContainsFunc(plan.AutomaticSplits, func(a wire.AutomaticSplit) bool {
+			return int(a.Shard) == shard && a.Refusal != ""
+		})
 		if s.bytes[shard] >= limit && !isRefused && len(s.withRoomFor(shard, s.bytes[shard]/2)) > 0 {
 			return fmt.Sprintf("shard %d has %.0f bytes, and is not split", shard, s.bytes[shard])
 		}
@@ -188,7 +192,8 @@ func (w *splitWatch) check(logs CommittedLogs) {
 	for _, s := range automaticSplits(logs) {
 		w.Journal.Reach("automatic split")
 		if why := cmp.Or(w.beyondLimits(s), w.whileUnhealthy(s), w.tooSmall(s, logs)); why != "" {
-			w.Journal.FailSince(s.at, "automatic split", fmt.Sprintf("shard %d is split into shard %d, but %s", s.parent, s.newShard, why))
+			w.Journal.FailSince(s.at, "automatic split",
+				fmt.Sprintf("shard %d is split into shard %d, but %s", s.parent, s.newShard, why))
 		}
 	}
 }
@@ -212,7 +217,8 @@ func (w *splitWatch) beyondLimits(s automaticSplit) string {
 // decision.
 func (w *splitWatch) isPrompt() bool {
 	for _, f := range w.Schedule.Faults {
-		if !slices.Contains([]string{"kill", "power", "new-node", faults.Fill, faults.AutoSplitOff}, f.ID) || f.On != nil {
+		if !slices.Contains([]string{"kill", "power", "new-node", faults.Fill, faults.AutoSplitOff}, f.ID) ||
+			f.On != nil {
 			return false
 		}
 	}
@@ -233,7 +239,8 @@ func (w *splitWatch) whileUnhealthy(s automaticSplit) string {
 // time.
 func (w *splitWatch) tooSmall(s automaticSplit, logs CommittedLogs) string {
 	log, exists := logs.of(s.parent)
-	if !exists || w.Schedule.Flag("split-load") != "" || len(w.Schedule.Workload.ApplicationFeatures()) > 0 || !w.isPrompt() {
+	if !exists || w.Schedule.Flag("split-load") != "" || len(w.Schedule.Workload.ApplicationFeatures()) > 0 ||
+		!w.isPrompt() {
 		return ""
 	}
 	var index uint64
@@ -242,7 +249,8 @@ func (w *splitWatch) tooSmall(s automaticSplit, logs CommittedLogs) string {
 			index = e.Index
 		}
 	}
-	bytes := w.Schedule.Workload.Keys * (w.Schedule.Workload.ValueBytes + 2*store.RowOverhead) // allow for the workload's keys, which may just have been deleted
+	// allow for the workload's keys, which may just have been deleted
+	bytes := w.Schedule.Workload.Keys * (w.Schedule.Workload.ValueBytes + 2*store.RowOverhead)
 	for key, row := range log.StateAt(index).Rows {
 		bytes += len(key) + len(row.Value) + store.RowOverhead
 	}

@@ -20,9 +20,10 @@ import (
 // believes.
 func withoutClockStops(operations []lin.Operation, frozen []cluster.ClockStop) (list []lin.Operation) {
 	for _, o := range operations {
-		excused := o.Input.Consistency == string(wire.Bounded) && slices.ContainsFunc(frozen, func(f cluster.ClockStop) bool {
-			return f.Node == o.Node && f.From <= o.Return && f.To >= o.Call-2*int64(workload.MaxStale)
-		})
+		excused := o.Input.Consistency == string(wire.Bounded) &&
+			slices.ContainsFunc(frozen, func(f cluster.ClockStop) bool {
+				return f.Node == o.Node && f.From <= o.Return && f.To >= o.Call-2*int64(workload.MaxStale)
+			})
 		if !excused {
 			list = append(list, o)
 		}

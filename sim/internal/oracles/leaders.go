@@ -27,7 +27,8 @@ func (ch *Checker) watchSlowLeaders() {
 			if len(ch.nemesis.Order) != 1 || ch.Topology.Leaders[r.Shard] != r.Node || !ch.isOnlySlowVoter(r) {
 				delete(slowFor, r)
 			} else if slowFor[r] += period; slowFor[r] == replaceWithin+period {
-				ch.Journal.Fail("slow leader", fmt.Sprintf("%s: no other node leads %s after its link became very slow", r, replaceWithin))
+				ch.Journal.Fail("slow leader",
+					fmt.Sprintf("%s: no other node leads %s after its link became very slow", r, replaceWithin))
 			}
 		}
 	})
@@ -70,7 +71,9 @@ func (ch *Checker) watchStepDown() {
 			case !known:
 				alone[r] = now
 			case now.Sub(since) > stepDownWithin:
-				ch.Journal.Fail("step down", fmt.Sprintf("%s still leads shard %d %s after it was cut off from a majority of it", r.Node.Name, r.Shard, now.Sub(since)))
+				ch.Journal.Fail("step down", fmt.Sprintf(
+					"%s still leads shard %d %s after it was cut off from a majority of it",
+					r.Node.Name, r.Shard, now.Sub(since)))
 				delete(alone, r)
 			}
 		}
@@ -82,7 +85,8 @@ func (ch *Checker) cutOff(r cluster.Replica) bool {
 	heard, n := 1, r.Node
 	list := ch.Topology.Voters(r.Shard)
 	for _, other := range list {
-		if other != n && other.Up && !ch.Network.Link(n.Host, other.Host).Conditions().Cut && !ch.Network.Link(other.Host, n.Host).Conditions().Cut {
+		if other != n && other.Up && !ch.Network.Link(n.Host, other.Host).Conditions().Cut &&
+			!ch.Network.Link(other.Host, n.Host).Conditions().Cut {
 			heard++
 		}
 	}

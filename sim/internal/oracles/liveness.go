@@ -71,8 +71,11 @@ func (lv *liveness) addMissingWrites(alive []*cluster.Node) {
 		return
 	}
 	const perWrite = 4 // about one operation in four is an acknowledged write
-	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(alive), "-clients", fmt.Sprint(lv.Schedule.Workload.Clients), "-first", "3000", "-seed", fmt.Sprint(lv.Schedule.Seed), "-keys", fmt.Sprint(lv.Schedule.Workload.Keys),
-		"-value-bytes", fmt.Sprint(lv.Schedule.Workload.ValueBytes), "-rate", "100", "-operations", fmt.Sprint(perWrite*(missing+5)), "-for", convergenceTime.String())
+	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(alive), "-clients",
+		fmt.Sprint(lv.Schedule.Workload.Clients), "-first", "3000", "-seed", fmt.Sprint(lv.Schedule.Seed), "-keys",
+		fmt.Sprint(lv.Schedule.Workload.Keys),
+		"-value-bytes", fmt.Sprint(lv.Schedule.Workload.ValueBytes), "-rate", "100", "-operations",
+		fmt.Sprint(perWrite*(missing+5)), "-for", convergenceTime.String())
 	lv.AwaitClient(c, convergenceTime+maxOperationTime)
 	c.VM.Kill()
 }
@@ -84,7 +87,8 @@ func (lv *liveness) addMissingWrites(alive []*cluster.Node) {
 func (lv *liveness) finalReads(oracle string, first int, asked []*cluster.Node, expected answerers) {
 	for end := lv.Timeline.Now().Add(convergenceTime); len(asked) > 0 && !lv.Journal.Stopped; first += len(asked) {
 		if lv.Timeline.Now() >= end {
-			lv.Journal.Fail(oracle, fmt.Sprintf("reads at %s are not answered by the nearest replica within %s", asked[0].Name, convergenceTime))
+			lv.Journal.Fail(oracle, fmt.Sprintf("reads at %s are not answered by the nearest replica within %s",
+				asked[0].Name, convergenceTime))
 			return
 		}
 		before := len(lv.History.Ops)
@@ -108,7 +112,9 @@ func (lv *liveness) itselfIfVoter(n *cluster.Node, shard int) []*cluster.Node {
 
 // answeredElsewhere returns the nodes in asked that had a read answered by an unexpected node. The
 // client with the number first+i sent its reads to asked[i].
-func (lv *liveness) answeredElsewhere(asked []*cluster.Node, reads []lin.Operation, first int, expected answerers) (list []*cluster.Node) {
+func (lv *liveness) answeredElsewhere(
+	asked []*cluster.Node, reads []lin.Operation, first int, expected answerers,
+) (list []*cluster.Node) {
 	for i, n := range asked {
 		if slices.ContainsFunc(reads, func(o lin.Operation) bool {
 			may := namesOf(expected(n, lv.Topology.ShardOf(&o)))
@@ -125,7 +131,8 @@ func (lv *liveness) runFinalAction(oracle, failure string, alive []*cluster.Node
 	if lv.Journal.Stopped {
 		return false
 	}
-	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(alive), "-action", action, "-first", first, "-keys", fmt.Sprint(lv.Schedule.Workload.Keys), "-for", convergenceTime.String())
+	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(alive), "-action", action, "-first", first, "-keys",
+		fmt.Sprint(lv.Schedule.Workload.Keys), "-for", convergenceTime.String())
 	lv.Advance(lv.Timeline.Now().Add(convergenceTime+maxOperationTime), func() bool { return c.Done })
 	if good = c.Done && c.Code == 0; !good {
 		lv.Journal.Fail(oracle, fmt.Sprintf("%s within %s: %s", failure, convergenceTime, c.LastOutput()))
@@ -137,7 +144,8 @@ func (lv *liveness) runFinalAction(oracle, failure string, alive []*cluster.Node
 // disagreement asks all nodes for their states. It returns "" if the running nodes agree and each
 // shard has a leader, otherwise an error text.
 func (lv *liveness) disagreement(alive []*cluster.Node) (wire.ClusterStatus, string) {
-	asked := lv.Timeline.Now() // ignore later commits, because leaders keep writing entries while keys have a time to live
+	// ignore later commits, because leaders keep writing entries while keys have a time to live
+	asked := lv.Timeline.Now()
 	c := lv.query(alive, "status")
 	status, err := lv.logs.readDigests(c)
 	if err != nil {
@@ -217,7 +225,8 @@ func (lv *liveness) awaitExpiry() {
 			}
 			for _, key := range slices.Sorted(maps.Keys(state.Rows)) {
 				if at := state.Rows[key].Expires; at > 0 && at <= limits[shard] {
-					why = fmt.Sprintf("key %q of shard %d expires at %d ms, and the log ends at %d ms", key, shard, at, state.Elapsed)
+					why = fmt.Sprintf("key %q of shard %d expires at %d ms, and the log ends at %d ms",
+						key, shard, at, state.Elapsed)
 				}
 			}
 		}
@@ -245,8 +254,10 @@ func (lv *liveness) checkCompaction() {
 			// Count entries instead of subtracting indexes, because a log has a gap where the
 			// replica has received a snapshot.
 			at, tooMany := image.SnapshotIndex(), trailing+1
-			if image.Last > at+threshold || undisturbed && tooMany < uint64(len(image.Entries)) && image.Entries[tooMany].Index <= at {
-				return fmt.Sprintf("%s has the entries %d to %d, and a snapshot of entry %d", r, image.First, image.Last, at)
+			if image.Last > at+threshold ||
+				(undisturbed && tooMany < uint64(len(image.Entries)) && image.Entries[tooMany].Index <= at) {
+				return fmt.Sprintf("%s has the entries %d to %d, and a snapshot of entry %d",
+					r, image.First, image.Last, at)
 			}
 		}
 		return ""

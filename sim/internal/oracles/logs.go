@@ -35,7 +35,9 @@ type CommittedLog struct {
 
 // Entry returns the committed entry at index, or the zero Entry if there is none.
 func (l CommittedLog) Entry(index uint64) tap.Entry {
-	i, found := slices.BinarySearchFunc(l.Sent, index, func(e tap.Entry, index uint64) int { return cmp.Compare(e.Index, index) })
+	i, found := slices.BinarySearchFunc(l.Sent, index, func(e tap.Entry, index uint64) int {
+		return cmp.Compare(e.Index, index)
+	})
 	if !found {
 		return tap.Entry{}
 	}
@@ -119,7 +121,8 @@ func (lc *LogChecker) Check(logs CommittedLogs) (all []lin.Commit) {
 	if err := commitlog.CheckSplits(replays); err != nil {
 		lc.Journal.Fail("slot-one-owner", err.Error())
 	}
-	if err := cmp.Or(commitlog.CheckTransactions(replays), commitlog.CheckForgetting(replays, logs.proposed)); err != nil {
+	err := cmp.Or(commitlog.CheckTransactions(replays), commitlog.CheckForgetting(replays, logs.proposed))
+	if err != nil {
 		lc.Journal.Fail("one decision", err.Error())
 	}
 	lc.checkOwnership(logs)
@@ -174,7 +177,9 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 			continue
 		}
 		if passed := e.Sent.Sub(e.Election); decoded.Stopwatch.Elapsed > maxCounted(passed)+inheritedTime+coarseClock {
-			return e.Sent, fmt.Sprintf("entry %d was sent %s after the election of its term %d, and the leader's stopwatch showed %d ms", e.Index, passed, e.Term, decoded.Stopwatch.Elapsed)
+			return e.Sent, fmt.Sprintf(
+				"entry %d was sent %s after the election of its term %d, and the leader's stopwatch showed %d ms",
+				e.Index, passed, e.Term, decoded.Stopwatch.Elapsed)
 		}
 	}
 	return 0, ""
@@ -185,7 +190,8 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 func (lc *LogChecker) checkOwnership(logs CommittedLogs) {
 	for i := range lc.History.Ops {
 		if op := &lc.History.Ops[i]; !logs.mayAnswer(op) {
-			lc.Journal.FailSince(timeline.Time(op.Return), "slot-owned", fmt.Sprintf("shard %d did not own the key at index %d: %s", op.Receipt.Shard, op.Receipt.Index, op))
+			lc.Journal.FailSince(timeline.Time(op.Return), "slot-owned",
+				fmt.Sprintf("shard %d did not own the key at index %d: %s", op.Receipt.Shard, op.Receipt.Index, op))
 		}
 	}
 }
@@ -202,7 +208,7 @@ func (logs CommittedLogs) mayAnswer(op *lin.Operation) bool {
 		return false
 	}
 	if split := log.SplitThatMoved(op.Key); split != nil {
-		return op.Receipt.Index < split.Index || op.Receipt.Index == split.Index && op.Kind != lin.Get
+		return op.Receipt.Index < split.Index || (op.Receipt.Index == split.Index && op.Kind != lin.Get)
 	}
 	return log.Final.Owned.Has(op.Key) // no key is added to a shard later
 }

@@ -28,7 +28,7 @@ func checkAppliedIndex(operations []lin.Operation, starts map[string][]int64) (b
 			continue
 		}
 		startCount, between := slices.BinarySearch(starts[o.Node], o.Call)
-		if next := starts[o.Node][startCount:]; between || len(next) > 0 && next[0] <= o.Return {
+		if next := starts[o.Node][startCount:]; between || (len(next) > 0 && next[0] <= o.Return) {
 			continue // the node was restarted meanwhile: it is not known which process answered
 		}
 		p := processShard{o.Node, startCount, wire.Shard(o.Receipt.Shard)}
@@ -55,7 +55,11 @@ func firstDecrease(list []*lin.Operation) (broken []workload.Violation) {
 			returned = returned[1:]
 		}
 		if newest != nil && newest.Receipt.Index > o.Receipt.Index {
-			broken = append(broken, workload.Violation{At: o.Return, Detail: fmt.Sprintf("%s was at index %d when it answered %s, and then at %d: %s", o.Node, newest.Receipt.Index, newest, o.Receipt.Index, o)})
+			broken = append(broken, workload.Violation{
+				At: o.Return,
+				Detail: fmt.Sprintf("%s was at index %d when it answered %s, and then at %d: %s",
+					o.Node, newest.Receipt.Index, newest, o.Receipt.Index, o),
+			})
 		}
 	}
 	return broken
@@ -70,7 +74,9 @@ func firstDecrease(list []*lin.Operation) (broken []workload.Violation) {
 // reported before the read began, because a majority had those entries, and a majority confirms
 // each linearizable read. A bounded read must see at least the index that was reported earlier than
 // its staleness limit before the read began.
-func checkReadIndex(operations []lin.Operation, committed func(shard wire.Shard, at timeline.Time) uint64) (broken []workload.Violation) {
+func checkReadIndex(
+	operations []lin.Operation, committed func(shard wire.Shard, at timeline.Time) uint64,
+) (broken []workload.Violation) {
 	for i := range operations {
 		o := &operations[i]
 		if o.Kind != lin.Get || o.Outcome != lin.Applied || o.Receipt == nil || o.Receipt.Index == 0 {
@@ -84,8 +90,12 @@ func checkReadIndex(operations []lin.Operation, committed func(shard wire.Shard,
 			asked -= int64(workload.MaxStale + workload.Slack)
 		}
 		if least := committed(wire.Shard(o.Receipt.Shard), timeline.Time(asked)); o.Receipt.Index < least {
-			broken = append(broken, workload.Violation{At: o.Return, Detail: fmt.Sprintf("%s was at index %d when it answered, and %d was known to be committed %.3f s before the call: %s",
-				o.Node, o.Receipt.Index, least, float64(o.Call-asked)/1e9, o)})
+			broken = append(broken, workload.Violation{
+				At: o.Return,
+				Detail: fmt.Sprintf(
+					"%s was at index %d when it answered, and %d was known to be committed %.3f s before the call: %s",
+					o.Node, o.Receipt.Index, least, float64(o.Call-asked)/1e9, o),
+			})
 		}
 	}
 	return broken

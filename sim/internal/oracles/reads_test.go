@@ -12,7 +12,15 @@ import (
 // TestAppliedIndexNeverFalls: the index that a process reports must not go down.
 func TestAppliedIndexNeverFalls(t *testing.T) {
 	read := func(node string, index uint64, call, back int64) lin.Operation {
-		return lin.Operation{Kind: lin.Get, Key: "k", Node: node, Outcome: lin.Applied, Call: call, Return: back, Receipt: &lin.Receipt{Index: index}}
+		return lin.Operation{
+			Kind:    lin.Get,
+			Key:     "k",
+			Node:    node,
+			Outcome: lin.Applied,
+			Call:    call,
+			Return:  back,
+			Receipt: &lin.Receipt{Index: index},
+		}
 	}
 	shard := func(shard wire.Shard, o lin.Operation) lin.Operation {
 		o.Receipt.Shard = uint32(shard)
@@ -23,9 +31,11 @@ func TestAppliedIndexNeverFalls(t *testing.T) {
 		history []lin.Operation
 		broken  int
 	}{
-		"grows":                            {[]lin.Operation{read("a", 5, 1, 2), read("a", 5, 3, 4), read("a", 7, 5, 6)}, 0},
-		"goes back":                        {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4)}, 1},
-		"goes back twice":                  {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4), read("a", 6, 5, 6), read("a", 8, 7, 8)}, 2},
+		"grows":     {[]lin.Operation{read("a", 5, 1, 2), read("a", 5, 3, 4), read("a", 7, 5, 6)}, 0},
+		"goes back": {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4)}, 1},
+		"goes back twice": {
+			[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4), read("a", 6, 5, 6), read("a", 8, 7, 8)}, 2,
+		},
 		"told in another order":            {[]lin.Operation{read("a", 5, 3, 4), read("a", 7, 1, 2)}, 1},
 		"overlapping":                      {[]lin.Operation{read("a", 7, 1, 4), read("a", 5, 3, 6)}, 0},
 		"of another node":                  {[]lin.Operation{read("a", 7, 1, 2), read("b", 5, 3, 4)}, 0},
@@ -54,7 +64,15 @@ func TestReadBelowCommitIndexIsReported(t *testing.T) {
 		return 8
 	}
 	read := func(consistency string, shard wire.Shard, index uint64, call time.Duration) lin.Operation {
-		return lin.Operation{Kind: lin.Get, Key: "k", Outcome: lin.Applied, Input: lin.Input{Consistency: consistency}, Call: int64(call), Return: int64(call) + 1, Receipt: &lin.Receipt{Shard: uint32(shard), Index: index}}
+		return lin.Operation{
+			Kind:    lin.Get,
+			Key:     "k",
+			Outcome: lin.Applied,
+			Input:   lin.Input{Consistency: consistency},
+			Call:    int64(call),
+			Return:  int64(call) + 1,
+			Receipt: &lin.Receipt{Shard: uint32(shard), Index: index},
+		}
 	}
 	refused := read("", 0, 5, 21*time.Second)
 	refused.Outcome = lin.NotApplied

@@ -13,7 +13,8 @@ import (
 // does not use package placement.
 func (lv *liveness) misplacedInZones(status wire.ClusterStatus) (why string) {
 	for _, shard := range status.Shards {
-		why = cmp.Or(why, lv.misplacedVoters(status.Table, shard), lv.misplacedReadReplicas(status.Table, shard), lv.misplacedLeader(status, shard))
+		why = cmp.Or(why, lv.misplacedVoters(status.Table, shard), lv.misplacedReadReplicas(status.Table, shard),
+			lv.misplacedLeader(status, shard))
 	}
 	return why
 }
@@ -47,7 +48,8 @@ func (lv *liveness) misplacedVoters(table wire.Table, shard wire.ShardStatus) st
 	}
 	for _, name := range lv.usable(table, false) {
 		if !slices.Contains(voters, name) && in[lv.Schedule.ZoneOf(name)]+1 < most {
-			return fmt.Sprintf("shard %d has its voters in the zones %q, and none on %s", shard.Shard, lv.zonesOf(voters), name)
+			return fmt.Sprintf("shard %d has its voters in the zones %q, and none on %s",
+				shard.Shard, lv.zonesOf(voters), name)
 		}
 	}
 	return ""
@@ -57,7 +59,8 @@ func (lv *liveness) misplacedReadReplicas(table wire.Table, shard wire.ShardStat
 	has, usable := namesOf(lv.Topology.ReadReplicas(int(shard.Shard))), lv.usable(table, true)
 	isUnusable := func(name string) bool { return !slices.Contains(usable, name) }
 	if !slices.Equal(lv.zonesOf(has), slices.Compact(lv.zonesOf(usable))) || slices.ContainsFunc(has, isUnusable) {
-		return fmt.Sprintf("shard %d has read replicas on %q, and should have one in each zone of %q", shard.Shard, has, usable)
+		return fmt.Sprintf("shard %d has read replicas on %q, and should have one in each zone of %q",
+			shard.Shard, has, usable)
 	}
 	listed := table.ReadReplicas[shard.Shard]
 	if !slices.EqualFunc(listed, has, func(m wire.Member, name string) bool { return m.ID == name }) {
@@ -71,11 +74,14 @@ func (lv *liveness) misplacedReadReplicas(table wire.Table, shard wire.ShardStat
 // affected nodes.
 func (lv *liveness) misplacedLeader(status wire.ClusterStatus, shard wire.ShardStatus) string {
 	zone := status.Table.Settings.LeaderZone
-	if zone == "" || lv.Schedule.ZoneOf(shard.Leader) == zone || !slices.Contains(lv.zonesOf(lv.usable(status.Table, false)), zone) {
+	if zone == "" || lv.Schedule.ZoneOf(shard.Leader) == zone ||
+		!slices.Contains(lv.zonesOf(lv.usable(status.Table, false)), zone) {
 		return ""
 	}
 	for _, other := range status.Shards {
-		if slices.ContainsFunc(other.Replicas, func(r wire.ReplicaStatus) bool { return r.Status != nil && len(r.Status.SlowLinks) > 0 }) {
+		if slices.ContainsFunc(other.Replicas, func(r wire.ReplicaStatus) bool {
+			return r.Status != nil && len(r.Status.SlowLinks) > 0
+		}) {
 			return ""
 		}
 	}
@@ -96,7 +102,9 @@ func (lv *liveness) nearest(n *cluster.Node, shard int) []*cluster.Node {
 	if slices.Contains(all, n) {
 		return []*cluster.Node{n}
 	}
-	return slices.DeleteFunc(all, func(other *cluster.Node) bool { return zone == "" || lv.Schedule.ZoneOf(other.Name) != zone })
+	return slices.DeleteFunc(all, func(other *cluster.Node) bool {
+		return zone == "" || lv.Schedule.ZoneOf(other.Name) != zone
+	})
 }
 
 // contradictedSettings checks that each current setting has a value that its initial value and the
@@ -108,7 +116,8 @@ func (ad *administration) contradictedSettings(now wire.Settings) string {
 		{"auto-split", "on", map[bool]string{true: "on", false: "off"}[now.AutoSplit]},
 	} {
 		if possible := ad.possibleValues(setting.action, setting.first); !slices.Contains(possible, setting.now) {
-			return fmt.Sprintf("the setting %s is %q, and its last value was one of %q", setting.action, setting.now, possible)
+			return fmt.Sprintf("the setting %s is %q, and its last value was one of %q",
+				setting.action, setting.now, possible)
 		}
 	}
 	return ""

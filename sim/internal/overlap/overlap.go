@@ -67,7 +67,9 @@ func pair(a, b Feature) string { return string(min(a, b) + " + " + max(a, b)) }
 func Count(periods []Period) Table {
 	table := Table{}
 	ends := map[wire.Shard]map[Feature]timeline.Time{} // by shard: the end time of each feature in progress
-	for _, p := range slices.SortedFunc(slices.Values(periods), func(a, b Period) int { return cmp.Compare(a.From, b.From) }) {
+	for _, p := range slices.SortedFunc(slices.Values(periods), func(a, b Period) int {
+		return cmp.Compare(a.From, b.From)
+	}) {
 		if p.To < p.From {
 			continue
 		}

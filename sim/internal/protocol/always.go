@@ -104,7 +104,7 @@ func (s *state) canElect(p *protocol, unreachable *node) bool {
 		if candidate == unreachable || !starts || last == blank || s.log[last] == lacking {
 			continue
 		}
-		if r := candidate.roles[last]; !r.votes() || candidate.has() && candidate.number != r.number() {
+		if r := candidate.roles[last]; !r.votes() || (candidate.has() && candidate.number != r.number()) {
 			continue
 		}
 		voters, votes := 0, 0
@@ -116,7 +116,7 @@ func (s *state) canElect(p *protocol, unreachable *node) bool {
 			}
 			voters++
 			theirs, starts := s.afterRestart(n)
-			if n == unreachable || !starts || n.has() && n.number != r.number() {
+			if n == unreachable || !starts || (n.has() && n.number != r.number()) {
 				continue
 			}
 			if p.grants(n, theirs, candidate, last) && (theirs != blank || unreachable == nil) {
@@ -156,7 +156,7 @@ func (s *state) done() bool {
 	for i := range s.node {
 		n := &s.node[i]
 		r := n.roles[leader.last]
-		if n.has() != (r != 0) || r != 0 && (!r.votes() || n.manifest != independent) {
+		if n.has() != (r != 0) || (r != 0 && (!r.votes() || n.manifest != independent)) {
 			return false
 		}
 		if r != 0 {

@@ -21,7 +21,7 @@ func (p *protocol) restart(s *state, n *node) bool {
 // loseDisk erases a node's disk. No other disk is lost until all replicas that were on this disk
 // have been replaced.
 func (p *protocol) loseDisk(s *state, n *node) bool {
-	if s.used.losses == p.bounds.losses || s.unrepaired || n.parent == noParent && n.manifest == nothing {
+	if s.used.losses == p.bounds.losses || s.unrepaired || (n.parent == noParent && n.manifest == nothing) {
 		return false
 	}
 	n.forgetB()

@@ -3,7 +3,7 @@ package protocol
 // makeReplica makes a blank replica with a new number on a node, to be added as a member.
 func (p *protocol) makeReplica(s *state, n *node) bool {
 	leader := s.leader()
-	if leader == nil || n.has() || s.log[leader.last] != acknowledged && p.keeps(madeWhenCommitted) {
+	if leader == nil || n.has() || (s.log[leader.last] != acknowledged && p.keeps(madeWhenCommitted)) {
 		return false
 	}
 	if r := n.roles[leader.last]; r != 0 && !s.isLost(n, r) {
@@ -18,7 +18,7 @@ func (p *protocol) makeReplica(s *state, n *node) bool {
 			return false // another move is under way
 		}
 	}
-	if members > 3 || members == 3 && s.used.movesB == p.bounds.movesB {
+	if members > 3 || (members == 3 && s.used.movesB == p.bounds.movesB) {
 		return false
 	}
 	if members == 3 {
@@ -59,7 +59,7 @@ func (p *protocol) promote(s *state, n *node) bool {
 		return false
 	}
 	r := n.roles[leader.last]
-	if r == 0 || r.votes() || n.last != leader.last && p.keeps(learnersCatchUp) {
+	if r == 0 || r.votes() || (n.last != leader.last && p.keeps(learnersCatchUp)) {
 		return false
 	}
 	return p.change(s, leader, n, voter(r.number()))
@@ -80,10 +80,10 @@ func (p *protocol) mayRemove(s *state, leader, n *node) bool {
 		}
 	}
 	r := n.roles[leader.last]
-	if r == 0 || n.leader && p.keeps(leadersStay) {
+	if r == 0 || (n.leader && p.keeps(leadersStay)) {
 		return false
 	}
-	return s.isLost(n, r) || r.votes() && voters > 3
+	return s.isLost(n, r) || (r.votes() && voters > 3)
 }
 
 // delayRemoval and lateRemoval together model a removeMember request that arrives late. With the
@@ -115,7 +115,9 @@ func (p *protocol) deleteReplica(s *state, n *node) bool {
 		return false
 	}
 	if n.manifest == basedOnPart && !p.keeps(manifestComesFirst) {
-		n.last, n.current, n.cameBack = first, false, true // the node crashes before it updates the manifest, and reapplying A's log recreates the replica
+		// the node crashes before it updates the manifest, and reapplying A's log recreates the
+		// replica
+		n.last, n.current, n.cameBack = first, false, true
 		return true
 	}
 	n.forgetB()

@@ -21,8 +21,10 @@ const allRules rule = ""
 
 // How a shard splits.
 const (
-	splitNamesMembers  rule = "the split entry names A's replicas, and is refused if the members at that index are others"
-	membersAreInEntry  rule = "B's first members are those that the split entry names, not A's members when it is applied"
+	splitNamesMembers rule = "the split entry names A's replicas, and is refused if the members at that " +
+		"index are others"
+	membersAreInEntry rule = "B's first members are those that the split entry names, " +
+		"not A's members when it is applied"
 	onlyNamedParents   rule = "only a replica of A that the split entry names makes a replica of B"
 	manifestIsRead     rule = "a split entry that is applied again makes no replica that the manifest calls removed"
 	manifestComesFirst rule = "the manifest calls a replica removed before its directory is deleted"
@@ -33,9 +35,10 @@ const (
 
 // How replicas move.
 const (
-	numbersChecked       rule = "a message names the number and the disk of the replica that it is for"
-	learnersCatchUp      rule = "a learner gets a vote when it has caught up"
-	oneChange            rule = "members change one at a time: the change before, and an entry of the leader's term, are committed"
+	numbersChecked  rule = "a message names the number and the disk of the replica that it is for"
+	learnersCatchUp rule = "a learner gets a vote when it has caught up"
+	oneChange       rule = "members change one at a time: the change before, and an entry of the leader's term, " +
+		"are committed"
 	stepsNameTheirPlan   rule = "a change names the configuration that it was planned on"
 	deletedWhenCommitted rule = "a replica is deleted when a configuration without it is committed"
 	removalIsRead        rule = "this configuration comes from a linearizable read"

@@ -23,7 +23,7 @@ func (s *state) plannedForMembers() bool {
 // splitA commits the entry that hands some slots to B. From now on A refuses them. B's first
 // members are on the nodes of A's members.
 func (p *protocol) splitA(s *state) bool {
-	if s.split() || !s.majorityOfA() || !s.plannedForMembers() && p.keeps(splitNamesMembers) {
+	if s.split() || !s.majorityOfA() || (!s.plannedForMembers() && p.keeps(splitNamesMembers)) {
 		return false
 	}
 	s.count, s.log[first] = 1, acknowledged
@@ -47,7 +47,7 @@ func (p *protocol) applySplit(s *state, n *node) bool {
 	if !s.split() || !n.inA || n.parent == noParent || !s.majorityOfA() {
 		return false
 	}
-	if n.has() || n.manifest == removed && p.keeps(manifestIsRead) {
+	if n.has() || (n.manifest == removed && p.keeps(manifestIsRead)) {
 		return false
 	}
 	if n.parent == joinedLater && p.keeps(onlyNamedParents) && p.keeps(membersAreInEntry) {
@@ -98,11 +98,11 @@ func (p *protocol) releasePart(s *state) bool {
 // moveA replaces a replica of A by a new replica on another node, or on the same node with a new
 // disk. It is a single step here; the separate steps of a move are modeled only for B.
 func (p *protocol) moveA(s *state, old, to *node) bool {
-	if !old.inA || to.parent != noParent || to.inA && to != old || !s.majorityOfA() {
+	if !old.inA || to.parent != noParent || (to.inA && to != old) || !s.majorityOfA() {
 		return false
 	}
 	if old.parent != noParent { // its disk is good
-		if s.split() && !s.released && p.keeps(parentsStay) || s.used.movesA == p.bounds.movesA {
+		if (s.split() && !s.released && p.keeps(parentsStay)) || s.used.movesA == p.bounds.movesA {
 			return false
 		}
 		s.used.movesA++

@@ -58,7 +58,14 @@ func ofKeys() []Protocol {
 func ofFeatures() []Protocol {
 	const step = "POST /v1/shard/transaction "
 	return []Protocol{
-		Protocol{Name: "transaction", UsedBy: []string{"transfers", "transactions", "races", "atomic-backups", "snapshot-listings", "leases", "queues", "writes", "repeats"}, Frequent: true}.with(
+		Protocol{
+			Name: "transaction",
+			UsedBy: []string{
+				"transfers", "transactions", "races", "atomic-backups", "snapshot-listings", "leases", "queues",
+				"writes", "repeats",
+			},
+			Frequent: true,
+		}.with(
 			clientCall("POST /v1/txn", "coordinator"),
 			call("prepare", step+"prepare", "coordinator", "participant"), entry("prepare", "participant"),
 			call("commit", step+"commit", "coordinator", "primary"), entry("commit", "primary"),
@@ -66,7 +73,11 @@ func ofFeatures() []Protocol {
 			call("finish", step+"finish", "coordinator", "participant"), entry("finish", "participant"),
 			call("forget", step+"forget", "coordinator", "primary"), entry("forget", "primary"),
 		),
-		Protocol{Name: "watch", UsedBy: []string{"watches", "events", "locks", "elections", "queues"}, Frequent: true}.with(
+		Protocol{
+			Name:     "watch",
+			UsedBy:   []string{"watches", "events", "locks", "elections", "queues"},
+			Frequent: true,
+		}.with(
 			clientCall("GET /v1/watch", "watch-server"),
 			message("event", "client more reply GET /v1/watch", "watch-server", ""),
 			message("change at another node", "more reply POST /v1/shard/watch", "watched-replica", "watch-server"),
@@ -79,7 +90,11 @@ func ofFeatures() []Protocol {
 			message("result", "more reply POST /v1/shard/key-stream", "", "forwarder"),
 			entry("increment", ""),
 		),
-		Protocol{Name: "listing", UsedBy: []string{"listings"}, Frequent: true}.with(clientCall("GET /v1/kv ", "lister")),
+		Protocol{
+			Name:     "listing",
+			UsedBy:   []string{"listings"},
+			Frequent: true,
+		}.with(clientCall("GET /v1/kv ", "lister")),
 		Protocol{Name: "prefix delete", UsedBy: []string{"prefix-deletes", "bulk", "listings", "events"}}.with(
 			call("shard", "POST /v1/shard/delete-prefix", "forwarder", ""), entry("delete-prefix", ""),
 		),
@@ -95,10 +110,12 @@ func ofFeatures() []Protocol {
 			call("release", "POST /v1/shard/release-writes", "forwarder", "write-holder"),
 		),
 		Protocol{Name: "restore", UsedBy: []string{"restore"}}.with(
-			call("begin", "POST /v1/shard/prepare-restore", "forwarder", ""), entry("begin-restore", ""), entry("restore", ""),
+			call("begin", "POST /v1/shard/prepare-restore", "forwarder", ""), entry("begin-restore", ""),
+			entry("restore", ""),
 		),
 		Protocol{Name: "token", UsedBy: []string{"tokens"}}.with(
-			call("change", "POST /v1/shard/tokens", "forwarder", ""), entry("create-token", ""), entry("revoke-token", ""),
+			call("change", "POST /v1/shard/tokens", "forwarder", ""), entry("create-token", ""),
+			entry("revoke-token", ""),
 			call("confirmation", "GET /v1/shard/table/confirmed", "token-checker", ""),
 		),
 	}
@@ -116,7 +133,10 @@ func ofTopology() []Protocol {
 			call("slot table", "GET /v1/shard/table ", "", ""),
 			call("release", "POST /v1/shard/release-part", "", "parent"), entry("release-part", "parent"),
 		),
-		Protocol{Name: "move", UsedBy: []string{"drain", "remove-node", "lost-node", "wiped-disk", "new-node", "set-replicas"}}.with(
+		Protocol{
+			Name:   "move",
+			UsedBy: []string{"drain", "remove-node", "lost-node", "wiped-disk", "new-node", "set-replicas"},
+		}.with(
 			call("report", "GET /v1/node/report", "", ""),
 			call("new replica", "POST /v1/node/replica", "", "learner"),
 			logged("replica made", "made a replica of a shard", "learner"),
@@ -126,7 +146,8 @@ func ofTopology() []Protocol {
 			logged("replica deleted", "deleted a replica", "removed-member"),
 			entry("register-shard", ""),
 		),
-		Protocol{Name: "departure", UsedBy: []string{"drain", "remove-node"}}.with(entry("drain-node", ""), entry("remove-node", "")),
+		Protocol{Name: "departure", UsedBy: []string{"drain", "remove-node"}}.with(entry("drain-node", ""),
+			entry("remove-node", "")),
 		Protocol{Name: "settings", UsedBy: []string{"set-replicas", "leader-zone"}}.with(
 			call("change", "POST /v1/shard/settings", "forwarder", ""), entry("change-settings", ""),
 		),

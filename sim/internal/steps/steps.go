@@ -91,12 +91,14 @@ func message(name, signal, from, to string) []Step {
 
 // call is a request between nodes and its reply.
 func call(name, request, from, to string) []Step {
-	return append(message(name+" request", "request "+request, from, to), message(name+" reply", "reply "+request, to, from)...)
+	return append(message(name+" request", "request "+request, from, to),
+		message(name+" reply", "reply "+request, to, from)...)
 }
 
 // clientCall is a request of a client and its reply.
 func clientCall(request, server string) []Step {
-	return append(message("client request", "client request "+request, "", server), message("client reply", "client reply "+request, server, "")...)
+	return append(message("client request", "client request "+request, "", server),
+		message("client reply", "client reply "+request, server, "")...)
 }
 
 // entry returns the two steps of a log entry: when the leader first sends it, and when a majority

@@ -63,12 +63,15 @@ func (s *shard) auditSuffix(q *request, t *termState, image *nodedisk.Image) {
 		return
 	}
 	if q.end().index < image.SnapshotIndex() {
-		return // the follower skipped entries that its snapshot covers (raftguard G21), and deletes its old log later (G8)
+		// the follower skipped entries that its snapshot covers (raftguard G21), and deletes its
+		// old log later (G8)
+		return
 	}
 	for i := q.end().index + 1; i <= image.Last; i++ {
 		if have, there := image.EntryTerm(i); there && have != t.log[i] {
 			// the leader may have sent more entries in the meantime
-			s.fail("disk-stale-suffix", "%s had to drop entries and still has entry %d of term %d behind those it took: %s", q.to, i, have, q)
+			s.fail("disk-stale-suffix",
+				"%s had to drop entries and still has entry %d of term %d behind those it took: %s", q.to, i, have, q)
 			return
 		}
 	}
@@ -120,7 +123,9 @@ func (s *shard) commitUpTo(index uint64, t *termState) {
 		s.report.reach("committed by a leader that was deposed already")
 	}
 	if d, ok := s.known.committed[index]; ok && d.term != t.term {
-		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and is now replaced by one of term %d", index, d.term, d.leaderTerm, t.term)
+		s.fail("raft-committed-changed",
+			"entry %d of term %d was committed in term %d, and is now replaced by one of term %d",
+			index, d.term, d.leaderTerm, t.term)
 		return
 	}
 	term, old := t.term, s.known.commit

@@ -4,13 +4,20 @@ package tap
 func (s *shard) termOf(q *request) *termState {
 	t := s.known.terms[q.Term]
 	if t == nil {
-		t = &termState{term: q.Term, log: map[uint64]uint64{}, acknowledged: map[string]uint64{}, contacted: map[string]bool{}, leader: q.from}
+		t = &termState{
+			term:         q.Term,
+			log:          map[uint64]uint64{},
+			acknowledged: map[string]uint64{},
+			contacted:    map[string]bool{},
+			leader:       q.from,
+		}
 		t.starts = s.known.node(q.from).starts
 		s.known.terms[q.Term] = t
 		s.leaderSeen(t)
 	}
 	if t.leader != q.from {
-		s.report.explain(append(s.known.election(t.leader, q.Term), s.known.election(q.from, q.Term)...), "%s and %s are both leader in term %d", t.leader, q.from, q.Term)
+		s.report.explain(append(s.known.election(t.leader, q.Term), s.known.election(q.from, q.Term)...),
+			"%s and %s are both leader in term %d", t.leader, q.from, q.Term)
 		s.fail("raft-one-leader", "%s and %s both lead in term %d: %s", t.leader, q.from, q.Term, q)
 	}
 	return t
@@ -20,7 +27,8 @@ func (s *shard) termOf(q *request) *termState {
 func (s *shard) leaderSeen(t *termState) {
 	s.report.reach("leader elected")
 	if !s.known.hasElected(t.leader, t.term) {
-		s.report.explain(s.known.election(t.leader, t.term), "%s is leader in term %d without the votes of a majority", t.leader, t.term)
+		s.report.explain(s.known.election(t.leader, t.term), "%s is leader in term %d without the votes of a majority",
+			t.leader, t.term)
 		s.fail("raft-election", "%s leads in term %d with %s", t.leader, t.term, s.known.votesText(t.leader, t.term))
 	}
 	if s.known.voteWasSplit(t) {
@@ -66,7 +74,8 @@ func (s *shard) append(c *connection, q *request) {
 	index, term := q.PrevLogEntry, q.PrevLogTerm
 	for _, e := range q.Entries {
 		if e.Index != index+1 || e.Term < term || e.Term == 0 {
-			s.fail("raft-log-matching", "entry %d (term %d) follows entry %d (term %d) in %s", e.Index, e.Term, index, term, q)
+			s.fail("raft-log-matching", "entry %d (term %d) follows entry %d (term %d) in %s",
+				e.Index, e.Term, index, term, q)
 			return
 		}
 		if !isNewerThanMessage(q, e) {
@@ -108,11 +117,16 @@ func (s *shard) recordEntry(e *logEntry, previous uint64, q *request) {
 		return
 	}
 	if !k.entry.same(e) {
-		s.report.explain([]proof{sendsEntry(e.Index, e.Term), s.report.isCurrent}, "%s and %s sent different log entries with number %d and term %d", q.from, k.by, e.Index, e.Term)
-		s.fail("raft-log-matching", "two entries at index %d and term %d: type %d with %d bytes sent by %s, type %d with %d bytes in %s", e.Index, e.Term, k.entry.Type, len(k.entry.Data), k.by, e.Type, len(e.Data), q)
+		s.report.explain([]proof{sendsEntry(e.Index, e.Term), s.report.isCurrent},
+			"%s and %s sent different log entries with number %d and term %d", q.from, k.by, e.Index, e.Term)
+		s.fail("raft-log-matching",
+			"two entries at index %d and term %d: type %d with %d bytes sent by %s, type %d with %d bytes in %s",
+			e.Index, e.Term, k.entry.Type, len(k.entry.Data), k.by, e.Type, len(e.Data), q)
 	}
 	if k.previous != previous {
-		s.fail("raft-log-matching", "before entry %d (term %d) is an entry of term %d as sent by %s, and one of term %d in %s", e.Index, e.Term, k.previous, k.by, previous, q)
+		s.fail("raft-log-matching",
+			"before entry %d (term %d) is an entry of term %d as sent by %s, and one of term %d in %s",
+			e.Index, e.Term, k.previous, k.by, previous, q)
 	}
 }
 
@@ -127,13 +141,18 @@ func (s *shard) recordLeaderLog(t *termState, q *request, index, term uint64) {
 		if s.known.mayHaveLeft(q.from, q.Term) {
 			return
 		}
-		s.fail("raft-append-only", "%s, which leads in term %d, had an entry of term %d at index %d and has one of term %d: %s", q.from, q.Term, old, index, term, q)
+		s.fail("raft-append-only",
+			"%s, which leads in term %d, had an entry of term %d at index %d and has one of term %d: %s",
+			q.from, q.Term, old, index, term, q)
 	}
 	t.log[index] = term
 	t.lastSent = max(t.lastSent, index)
 	if d, ok := s.known.committed[index]; ok && d.term != term && t.term > d.leaderTerm {
-		s.report.explain([]proof{storesEntry("", index, d.leaderTerm), s.report.isCurrent}, "The leader %s has another log entry %d than the one that was committed", q.from, index)
-		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and the leader of term %d has one of term %d there: %s", index, d.term, d.leaderTerm, t.term, term, q)
+		s.report.explain([]proof{storesEntry("", index, d.leaderTerm), s.report.isCurrent},
+			"The leader %s has another log entry %d than the one that was committed", q.from, index)
+		s.fail("raft-committed-changed",
+			"entry %d of term %d was committed in term %d, and the leader of term %d has one of term %d there: %s",
+			index, d.term, d.leaderTerm, t.term, term, q)
 	}
 }
 
@@ -146,12 +165,15 @@ func (s *shard) checkLaterLeaders(index, term uint64, t *termState) {
 	}
 	var first *termState
 	for _, later := range s.known.terms {
-		if have, ok := later.log[index]; ok && have != term && later.term > t.term && (first == nil || later.term < first.term) {
+		have, ok := later.log[index]
+		if ok && have != term && later.term > t.term && (first == nil || later.term < first.term) {
 			first = later
 		}
 	}
 	if first != nil {
-		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and the leader of term %d has one of term %d there", index, term, t.term, first.term, first.log[index])
+		s.fail("raft-committed-changed",
+			"entry %d of term %d was committed in term %d, and the leader of term %d has one of term %d there",
+			index, term, t.term, first.term, first.log[index])
 	}
 }
 
@@ -178,7 +200,9 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 	}
 	have := s.known.majority(t)
 	if term := t.log[told]; told <= have && term != t.term {
-		s.fail("raft-commit", "entry %d of term %d is committed by counting, which only entries of the leader's own term may be: %s", told, term, q)
+		s.fail("raft-commit",
+			"entry %d of term %d is committed by counting, which only entries of the leader's own term may be: %s",
+			told, term, q)
 		return
 	}
 	if !s.known.commitsAfterChange(t, told) {

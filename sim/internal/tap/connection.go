@@ -58,7 +58,7 @@ func (d *direction) came(n int) {
 // broken reports whether a part has arrived incompletely, and whether it is a snapshot.
 func (d *direction) broken() (within, snapshot bool) {
 	within = d.arrived > d.whole
-	return within, within && (len(d.parts) > 0 && d.parts[0].snapshot || len(d.parts) == 0 && d.skip > 0)
+	return within, within && ((len(d.parts) > 0 && d.parts[0].snapshot) || (len(d.parts) == 0 && d.skip > 0))
 }
 
 // incoming is a snapshot that is being sent.
@@ -68,7 +68,14 @@ type incoming struct {
 }
 
 func newConnection(t *Tap) *connection {
-	return &connection{report: t.report, shards: t.shards, keys: t.keys, there: direction{kind: -1}, back: direction{kind: -1}, questions: map[uint64]readQuestion{}}
+	return &connection{
+		report:    t.report,
+		shards:    t.shards,
+		keys:      t.keys,
+		there:     direction{kind: -1},
+		back:      direction{kind: -1},
+		questions: map[uint64]readQuestion{},
+	}
 }
 
 // sentBytes decrypts more bytes of one direction if necessary, and decodes them.
@@ -80,7 +87,9 @@ func (c *connection) sentBytes(back bool, b []byte) {
 	if c.tls != nil {
 		var err error
 		if b, err = c.tls.decrypt(back, b); err != nil && !c.ignored {
-			c.report.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decrypted: %v", side(back), c.greeting.from, c.greeting.to, err))
+			c.report.fail("raft-protocol", fmt.Sprintf(
+				"what %s sends on connection of %s to %s cannot be decrypted: %v",
+				side(back), c.greeting.from, c.greeting.to, err))
 			c.ignore()
 		}
 	}
@@ -122,7 +131,8 @@ func (c *connection) feed(back bool, b []byte) {
 		snapshot := d.skip > 0
 		n, err := step(d)
 		if err != nil {
-			c.report.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decoded: %v", side(back), c.greeting.from, c.greeting.to, err))
+			c.report.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decoded: %v",
+				side(back), c.greeting.from, c.greeting.to, err))
 			c.ignore()
 			return
 		}

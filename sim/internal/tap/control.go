@@ -33,7 +33,7 @@ type readQuestion struct {
 // or 0 if it is not complete.
 func (c *connection) controlRequest(b []byte) int {
 	length := c.recordControl(b)
-	if length == 0 || b[0] != controlConfirm && b[0] != controlReadIndex {
+	if length == 0 || (b[0] != controlConfirm && b[0] != controlReadIndex) {
 		return length
 	}
 	known := c.shards.get(c.greeting.shard).known
@@ -46,11 +46,14 @@ func (c *connection) controlRequest(b []byte) int {
 // returns the frame's length, or 0 if the frame is not complete.
 func (c *connection) controlled(b []byte) int {
 	length := c.recordControl(b)
-	if length == 0 || b[0] != controlConfirm|controlReply && b[0] != readIndexReply {
+	if length == 0 || (b[0] != controlConfirm|controlReply && b[0] != readIndexReply) {
 		return length
 	}
 	s, from, to := c.shards.get(c.greeting.shard), c.greeting.from, c.greeting.to
-	q, answer, term, index := c.questions[controlNumber(b, 0)], controlNumber(b, 1), controlNumber(b, 2), controlNumber(b, 3)
+	q := c.questions[controlNumber(b, 0)]
+	answer := controlNumber(b, 1)
+	term := controlNumber(b, 2)
+	index := controlNumber(b, 3)
 	delete(c.questions, controlNumber(b, 0))
 	switch {
 	case b[0] != readIndexReply && answer == answerYes:
@@ -58,7 +61,9 @@ func (c *connection) controlled(b []byte) int {
 	case b[0] == readIndexReply && answer == answerYes:
 		s.checkReadIndex(to, from, term, index)
 		if term < q.leaderTerm {
-			s.fail("read-witness", "%s tells %s that a majority is in term %d, but term %d had a leader before it was asked", to, from, term, q.leaderTerm)
+			s.fail("read-witness",
+				"%s tells %s that a majority is in term %d, but term %d had a leader before it was asked",
+				to, from, term, q.leaderTerm)
 		}
 	case b[0] == readIndexReply && answer == answerWitness:
 		s.checkReadIndex(to, from, term, index)
@@ -74,7 +79,8 @@ func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(
 // the given term. The replica must not have replied with a higher term before it was asked.
 func (s *shard) checkWitness(name string, term uint64, q readQuestion) {
 	if term < q.repliedTerm {
-		s.fail("read-witness", "%s says for a read that it is in term %d, and had replied with %d before it was asked", name, term, q.repliedTerm)
+		s.fail("read-witness", "%s says for a read that it is in term %d, and had replied with %d before it was asked",
+			name, term, q.repliedTerm)
 	}
 }
 
@@ -88,10 +94,12 @@ func (s *shard) checkAsker(name string, term, index uint64, q readQuestion) {
 	counted := s.known.committedConfigurationBefore(q.configuration + 1)
 	// The first configuration may list its voters in another order than the log does.
 	isCurrent := func(c *configuration) bool {
-		return c.index >= committed.index && slices.Equal(slices.Sorted(slices.Values(c.voters)), slices.Sorted(slices.Values(counted.voters)))
+		return c.index >= committed.index &&
+			slices.Equal(slices.Sorted(slices.Values(c.voters)), slices.Sorted(slices.Values(counted.voters)))
 	}
 	if q.configuration < committed.index && !slices.ContainsFunc(s.known.configurations, isCurrent) {
-		s.fail("read-witness", "%s may count witnesses among the voters of entry %d, but entry %d has other voters", name, q.configuration, committed.index)
+		s.fail("read-witness", "%s may count witnesses among the voters of entry %d, but entry %d has other voters",
+			name, q.configuration, committed.index)
 	}
 	if !slices.Contains(committed.voters, name) {
 		s.report.reach("witnesses counted by a replica without a vote")
@@ -106,12 +114,16 @@ func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
 		s.advance(t) // see checkCommitIndex
 	}
 	if told := s.known.node(leader).commitIndex; index > told && (t == nil || !s.known.commitsAfterChange(t, index)) {
-		s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only", leader, term, follower, index, told)
+		s.fail("raft-commit",
+			"%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only",
+			leader, term, follower, index, told)
 	}
 	if t != nil {
 		s.announced(t, index)
 		if have, ok := t.log[index]; ok && have != term {
-			s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, where its entry is of term %d", leader, term, follower, index, have)
+			s.fail("raft-commit",
+				"%s, which leads in term %d, tells %s for a read that %d is committed, where its entry is of term %d",
+				leader, term, follower, index, have)
 		}
 	}
 	s.known.node(follower).commitIndex = max(s.known.node(follower).commitIndex, index)

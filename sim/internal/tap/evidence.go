@@ -58,7 +58,8 @@ func (r *reporter) isCurrent(m *traceviewer.Message) bool { return m == r.curren
 // of its vote requests matches, because asking others implies voting for itself.
 func asksForVote(voter, candidate string, term uint64) proof {
 	return func(m *traceviewer.Message) bool {
-		return m.Kind == traceviewer.Vote && !m.Reply && m.Term == term && m.From == NodeOf(candidate) && (m.To == NodeOf(voter) || voter == candidate)
+		return m.Kind == traceviewer.Vote && !m.Reply && m.Term == term && m.From == NodeOf(candidate) &&
+			(m.To == NodeOf(voter) || voter == candidate)
 	}
 }
 
@@ -67,7 +68,8 @@ func givesVote(voter, candidate string, term uint64) proof {
 		return asksForVote(voter, candidate, term)
 	}
 	return func(m *traceviewer.Message) bool {
-		return m.Kind == traceviewer.Vote && m.Yes && m.Term == term && m.From == NodeOf(voter) && m.To == NodeOf(candidate)
+		return m.Kind == traceviewer.Vote && m.Yes && m.Term == term && m.From == NodeOf(voter) &&
+			m.To == NodeOf(candidate)
 	}
 }
 
@@ -89,14 +91,15 @@ func sendsEntry(index, term uint64) proof {
 // replica matches.
 func storesEntry(replica string, index, term uint64) proof {
 	return func(m *traceviewer.Message) bool {
-		return (m.Kind == traceviewer.Entries || m.Kind == traceviewer.Snapshot) && m.Yes && m.Term >= term && index <= m.Last && (replica == "" || m.From == NodeOf(replica))
+		return (m.Kind == traceviewer.Entries || m.Kind == traceviewer.Snapshot) && m.Yes && m.Term >= term &&
+			index <= m.Last && (replica == "" || m.From == NodeOf(replica))
 	}
 }
 
 // hasEntry selects a message in which the replica acknowledges the entry, or sends it as leader.
 func hasEntry(replica string, index, term uint64) proof {
 	stores, sends := storesEntry(replica, index, term), sendsEntry(index, term)
-	return func(m *traceviewer.Message) bool { return stores(m) || sends(m) && m.From == NodeOf(replica) }
+	return func(m *traceviewer.Message) bool { return stores(m) || (sends(m) && m.From == NodeOf(replica)) }
 }
 
 // election selects the votes for a leader, and its first message as leader.
@@ -104,7 +107,9 @@ func (s *raftState) election(leader string, term uint64) (proofs []proof) {
 	for _, voter := range slices.Sorted(maps.Keys(s.nodes)) {
 		proofs = append(proofs, givesVote(voter, leader, term))
 	}
-	return append(proofs, func(m *traceviewer.Message) bool { return m.OfLeader() && m.Term == term && m.From == NodeOf(leader) })
+	return append(proofs, func(m *traceviewer.Message) bool {
+		return m.OfLeader() && m.Term == term && m.From == NodeOf(leader)
+	})
 }
 
 func (r *reporter) explainSecondVote(voter, first, second string, term uint64) {
@@ -114,7 +119,10 @@ func (r *reporter) explainSecondVote(voter, first, second string, term uint64) {
 		}
 		return candidate
 	}
-	r.explain([]proof{asksForVote(voter, first, term), givesVote(voter, first, term), asksForVote(voter, second, term), givesVote(voter, second, term)},
+	r.explain([]proof{
+		asksForVote(voter, first, term), givesVote(voter, first, term), asksForVote(voter, second, term),
+		givesVote(voter, second, term),
+	},
 		"%s voted twice in term %d: for %s, and then for %s", voter, term, name(first), name(second))
 }
 

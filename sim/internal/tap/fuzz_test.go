@@ -10,11 +10,21 @@ import (
 // FuzzStream: no data makes the package panic or use too much memory, and the result does not
 // depend on how the data is split.
 func FuzzStream(f *testing.F) {
-	q := request{Term: 2, ID: []byte("a"), Addr: []byte("a"), PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(1, 2, 2), LeaderCommitIndex: 1}
+	q := request{
+		Term:              2,
+		ID:                []byte("a"),
+		Addr:              []byte("a"),
+		PrevLogEntry:      1,
+		PrevLogTerm:       1,
+		Entries:           entries(1, 2, 2),
+		LeaderCommitIndex: 1,
+	}
 	good := append([]byte{appendEntries}, pack(&q)...)
 	f.Add(good, []byte{}, 3)
 	f.Add(append(good, good...), append(pack(""), pack(&reply{Term: 2, ID: []byte("b"), Success: true})...), 1)
-	f.Add([]byte{installSnapshot, 0x81, 0xa4, 'S', 'i', 'z', 'e', 0xcf, 255, 255, 255, 255, 255, 255, 255, 255}, []byte{0xc0}, 2)
+	f.Add([]byte{
+		installSnapshot, 0x81, 0xa4, 'S', 'i', 'z', 'e', 0xcf, 255, 255, 255, 255, 255, 255, 255, 255,
+	}, []byte{0xc0}, 2)
 	f.Add([]byte{appendEntries, 0xdf, 255, 255, 255, 255}, []byte{0xdb, 255, 255, 255, 255}, 5)
 	f.Add(append([]byte{requestVote}, bytes.Repeat([]byte{0x91}, 100)...), []byte{0xa0, 0xc0}, 7)
 	f.Fuzz(func(t *testing.T, there, back []byte, size int) {
@@ -42,7 +52,9 @@ func FuzzStream(f *testing.F) {
 
 // FuzzScan: the scanner and the decoder find the same end of a message.
 func FuzzScan(f *testing.F) {
-	f.Add(pack(map[string]any{"a": []any{1, "x", -5, 1 << 40, 1.5, nil, true, []byte("long enough to need a length of its own, and more")}}))
+	f.Add(pack(map[string]any{
+		"a": []any{1, "x", -5, 1 << 40, 1.5, nil, true, []byte("long enough to need a length of its own, and more")},
+	}))
 	f.Add([]byte{0xc7, 3, 1, 2, 3, 4, 0xc0})
 	f.Add([]byte{0xd8, 1, 2})
 	f.Fuzz(func(t *testing.T, b []byte) {

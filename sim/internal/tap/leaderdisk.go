@@ -22,7 +22,8 @@ func (s *shard) recordLeaderEntries(t *termState, q *request) {
 		switch {
 		case e.Term == q.Term && e.Type != commandEntry:
 			s.promiseUpTo(t, e.Index)
-		case e.Term < q.Term && !s.known.mayHaveLeft(q.from, q.Term) && (t.synced > 0 || !s.known.leads(q.from, e.Term)):
+		case e.Term < q.Term && !s.known.mayHaveLeft(q.from, q.Term) &&
+			(t.synced > 0 || !s.known.leads(q.from, e.Term)):
 			s.known.node(q.from).hold(e.Index, e.Term, q.Term-1) // it had the entry when it was elected
 		}
 	}
@@ -68,11 +69,12 @@ func (s *shard) promiseUpTo(t *termState, index uint64) {
 // again.
 func (s *shard) readLeaderDisks() {
 	for _, t := range s.known.sortedTerms() {
-		if t.replicated <= s.known.commit || t.starts != s.known.node(t.leader).starts || s.report.config.Durable == nil {
+		if t.replicated <= s.known.commit || t.starts != s.known.node(t.leader).starts ||
+			s.report.config.Durable == nil {
 			continue
 		}
 		image, err := s.report.config.Durable(s.number, t.leader)
-		if err != nil || image.Identity != nil && image.Identity.Node != t.leader {
+		if err != nil || (image.Identity != nil && image.Identity.Node != t.leader) {
 			continue // a fault has damaged or swapped the disk
 		}
 		for i := t.replicated; i > t.synced; i-- {

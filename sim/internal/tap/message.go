@@ -119,7 +119,8 @@ func (d *decoder) text(b []byte) (string, error) {
 
 // heartbeat reports whether the request is a heartbeat, which has only a term.
 func (q *request) heartbeat() bool {
-	return q.kind == appendEntries && q.PrevLogEntry == 0 && q.PrevLogTerm == 0 && len(q.Entries) == 0 && q.LeaderCommitIndex == 0
+	return q.kind == appendEntries && q.PrevLogEntry == 0 && q.PrevLogTerm == 0 && len(q.Entries) == 0 &&
+		q.LeaderCommitIndex == 0
 }
 
 // latestTerm is the term of the last entry or of the snapshot in the request, or 0 if there is
@@ -151,11 +152,14 @@ func (q *request) end() position {
 func (q *request) String() string {
 	switch q.kind {
 	case appendEntries:
-		return fmt.Sprintf("AppendEntries of %s to %s, term %d, after %d (term %d), %d entries, commit index %d", q.from, q.to, q.Term, q.PrevLogEntry, q.PrevLogTerm, len(q.Entries), q.LeaderCommitIndex)
+		return fmt.Sprintf("AppendEntries of %s to %s, term %d, after %d (term %d), %d entries, commit index %d",
+			q.from, q.to, q.Term, q.PrevLogEntry, q.PrevLogTerm, len(q.Entries), q.LeaderCommitIndex)
 	case requestVote:
-		return fmt.Sprintf("RequestVote of %s to %s, term %d, log ends at %d (term %d)", q.from, q.to, q.Term, q.LastLogIndex, q.LastLogTerm)
+		return fmt.Sprintf("RequestVote of %s to %s, term %d, log ends at %d (term %d)",
+			q.from, q.to, q.Term, q.LastLogIndex, q.LastLogTerm)
 	case installSnapshot:
-		return fmt.Sprintf("InstallSnapshot of %s to %s, term %d, up to %d (term %d)", q.from, q.to, q.Term, q.LastLogIndex, q.LastLogTerm)
+		return fmt.Sprintf("InstallSnapshot of %s to %s, term %d, up to %d (term %d)",
+			q.from, q.to, q.Term, q.LastLogIndex, q.LastLogTerm)
 	case timeoutNow:
 		return fmt.Sprintf("TimeoutNow of %s to %s", q.from, q.to)
 	}

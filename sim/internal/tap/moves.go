@@ -56,7 +56,8 @@ func (s *shard) checkMove(c *configuration) {
 	}
 	for _, id := range before.voters {
 		if !slices.Contains(c.voters, id) && len(c.voters) < s.report.fewestVoters && !s.report.lostData[NodeOf(id)] {
-			s.fail("move-keeps-voters", "entry %d removes %s, which has lost no data, and leaves only the voters %q", c.index, id, c.voters)
+			s.fail("move-keeps-voters", "entry %d removes %s, which has lost no data, and leaves only the voters %q",
+				c.index, id, c.voters)
 		}
 	}
 }
@@ -66,7 +67,9 @@ func (s *shard) checkPromotion(id string, c *configuration) {
 	case p == nil:
 		s.fail("move-caught-up", "entry %d gives %s a vote, and nothing was sent to it", c.index, id)
 	case p.sent < p.needed:
-		s.fail("move-caught-up", "entry %d gives %s a vote. It can have entries up to %d only, and %d were committed before it was added", c.index, id, p.sent, p.needed)
+		s.fail("move-caught-up",
+			"entry %d gives %s a vote. It can have entries up to %d only, and %d were committed before it was added",
+			c.index, id, p.sent, p.needed)
 	}
 }
 

@@ -17,7 +17,13 @@ func (m *move) change(voters, learners string) { m.changeAt("b", voters, learner
 
 func (m *move) changeAt(to, voters, learners string) {
 	e := configurationOf(m.t, m.last+1, 2, strings.Fields(voters), strings.Fields(learners))
-	m.ask("a", to, appendEntries, request{Term: 2, PrevLogEntry: m.last, PrevLogTerm: 2, Entries: []*logEntry{e}, LeaderCommitIndex: 4})
+	m.ask("a", to, appendEntries, request{
+		Term:              2,
+		PrevLogEntry:      m.last,
+		PrevLogTerm:       2,
+		Entries:           []*logEntry{e},
+		LeaderCommitIndex: 4,
+	})
 	m.last++
 }
 
@@ -98,7 +104,12 @@ func TestRemovedReplicaIsNotAddedAgain(t *testing.T) {
 		m.change("a b c d", "")
 		m.elect("c", "d", "e", 3, 4, 2)
 		e := configurationOf(t, 6, 3, strings.Fields("a b c d e"), []string{"f"})
-		m.ask("c", "d", appendEntries, request{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, Entries: append(entries(4, 3), e)})
+		m.ask("c", "d", appendEntries, request{
+			Term:         3,
+			PrevLogEntry: 4,
+			PrevLogTerm:  2,
+			Entries:      append(entries(4, 3), e),
+		})
 	})
 }
 

@@ -45,7 +45,14 @@ func (p position) upToDate(with position) bool {
 
 // newNode returns a node without any entries or promises.
 func newNode(name string, previous func(index, term uint64) (uint64, bool)) *node {
-	return &node{name: name, previous: previous, votes: map[uint64]string{}, candidateIn: map[uint64]bool{}, preVoteIn: map[uint64]bool{}, log: map[uint64]heldEntry{}}
+	return &node{
+		name:        name,
+		previous:    previous,
+		votes:       map[uint64]string{},
+		candidateIn: map[uint64]bool{},
+		preVoteIn:   map[uint64]bool{},
+		log:         map[uint64]heldEntry{},
+	}
 }
 
 // started is called at each start of the node. The argument leads reports whether the node was
@@ -132,7 +139,7 @@ func (n *node) opposedAt(q *request, unseen bool) uint64 {
 	switch q.kind {
 	case appendEntries:
 		for _, e := range q.Entries {
-			if term, known := n.at(e.Index); known && term != e.Term || unseen && !known && e.Index <= n.last() {
+			if term, known := n.at(e.Index); (known && term != e.Term) || (unseen && !known && e.Index <= n.last()) {
 				return e.Index
 			}
 		}

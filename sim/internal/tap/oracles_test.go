@@ -12,7 +12,9 @@ import (
 // violations are runs in which exactly one check fails, by its name and the expected message.
 func violations() map[string]func(p *play) {
 	return map[string]func(p *play){
-		"raft-protocol: no request has the number 9": func(p *play) { p.tap.Sent(p.link("a", "b"), false, []byte{9}, 0) },
+		"raft-protocol: no request has the number 9": func(p *play) {
+			p.tap.Sent(p.link("a", "b"), false, []byte{9}, 0)
+		},
 		"raft-protocol: a reply that nobody asked for": func(p *play) {
 			p.answer("a", "b", reply{Term: 2})
 		},
@@ -222,7 +224,8 @@ func TestOraclesReportViolations(t *testing.T) {
 			}
 			violate(p)
 			oracle, detail, _ := strings.Cut(want, ": ")
-			if got := p.oracles(); !slices.Equal(got, []string{oracle}) || !strings.Contains(strings.Join(p.found, "\n"), detail) {
+			got := p.oracles()
+			if !slices.Equal(got, []string{oracle}) || !strings.Contains(strings.Join(p.found, "\n"), detail) {
 				t.Errorf("fired %q: %q", got, p.found)
 			}
 			fired[oracle] = true
@@ -253,8 +256,15 @@ func TestBothEndsOfMessagesAreReported(t *testing.T) {
 	p.ask("c", "e", installSnapshot, request{Term: 3, LastLogIndex: 4, LastLogTerm: 2})
 	p.answer("c", "e", reply{Term: 3, Success: true})
 	for _, want := range []string{
-		"a asks for a vote, b is asked for a vote", "b grants a vote, a is granted a vote", "a begins to lead, b hears a new leader", "a sends entries, b gets entries",
-		"b takes entries, a has its entries taken", "c sends a conflicting entry, b gets a conflicting entry", "c sends TimeoutNow, d gets TimeoutNow", "c sends a snapshot, e gets a snapshot", "e takes a snapshot, c has its snapshot taken",
+		"a asks for a vote, b is asked for a vote",
+		"b grants a vote, a is granted a vote",
+		"a begins to lead, b hears a new leader",
+		"a sends entries, b gets entries",
+		"b takes entries, a has its entries taken",
+		"c sends a conflicting entry, b gets a conflicting entry",
+		"c sends TimeoutNow, d gets TimeoutNow",
+		"c sends a snapshot, e gets a snapshot",
+		"e takes a snapshot, c has its snapshot taken",
 	} {
 		if !slices.Contains(told, want) {
 			t.Errorf("nobody said %q: %q", want, told)
@@ -275,13 +285,18 @@ func TestEndOfConnectionWithinAMessage(t *testing.T) {
 		there, back int
 		want        []string
 	}{
-		"all":              {0, hello + asked, answer + replied, nil},
-		"half a request":   {0, hello + asked - 1, answer, []string{"connection ended within a request"}},
-		"its first byte":   {0, hello + 1, answer, []string{"connection ended within a request"}},
-		"half a reply":     {0, hello + asked, answer + replied - 1, []string{"connection ended within a reply"}},
-		"an error":         {0, hello + asked, answer + len(pack("")), []string{"connection ended within a reply"}},
-		"nothing of it":    {0, hello, answer, nil},
-		"half a snapshot":  {100, hello + asked + len(pack(int64(100))) - len(pack(int64(0))) + 50, answer, []string{"snapshot stream cut midway"}},
+		"all":            {0, hello + asked, answer + replied, nil},
+		"half a request": {0, hello + asked - 1, answer, []string{"connection ended within a request"}},
+		"its first byte": {0, hello + 1, answer, []string{"connection ended within a request"}},
+		"half a reply":   {0, hello + asked, answer + replied - 1, []string{"connection ended within a reply"}},
+		"an error":       {0, hello + asked, answer + len(pack("")), []string{"connection ended within a reply"}},
+		"nothing of it":  {0, hello, answer, nil},
+		"half a snapshot": {
+			100,
+			hello + asked + len(pack(int64(100))) - len(pack(int64(0))) + 50,
+			answer,
+			[]string{"snapshot stream cut midway"},
+		},
 		"no snapshot byte": {100, hello + asked + len(pack(int64(100))) - len(pack(int64(0))), answer, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -305,7 +320,9 @@ func TestEndOfConnectionWithinAMessage(t *testing.T) {
 			before := maps.Clone(p.tap.Reach())
 			p.tap.Closed(n, 0)
 			var got []string
-			for _, probe := range []string{"connection ended within a reply", "connection ended within a request", "snapshot stream cut midway"} {
+			for _, probe := range []string{
+				"connection ended within a reply", "connection ended within a request", "snapshot stream cut midway",
+			} {
 				if p.tap.Reach()[probe] > before[probe] {
 					got = append(got, probe)
 				}

@@ -11,7 +11,8 @@ import (
 func (s *shard) audit(name string, image nodedisk.Image) {
 	n := s.known.node(name)
 	if image.Term < n.term {
-		s.report.explain([]proof{namesTerm(name, n.term)}, "%s used term %d in a message, but the synced data on its disk has only term %d", name, n.term, image.Term)
+		s.report.explain([]proof{namesTerm(name, n.term)},
+			"%s used term %d in a message, but the synced data on its disk has only term %d", name, n.term, image.Term)
 		s.fail("durable-promise", "%s named term %d, and its disk has term %d", name, n.term, image.Term)
 	}
 	s.auditVote(n, image)
@@ -24,8 +25,10 @@ func (s *shard) audit(name string, image nodedisk.Image) {
 		}
 		h := n.log[i]
 		if have, there := image.EntryTerm(i); !there || have != h.term {
-			s.report.explain([]proof{sendsEntry(i, h.term), storesEntry(name, i, h.term)}, "%s acknowledged log entry %d, but the synced data on its disk does not have it", name, i)
-			s.fail("durable-promise", "%s acknowledged entry %d (term %d), and its disk has term %d there (0: none; log %d to %d, snapshot %d)",
+			s.report.explain([]proof{sendsEntry(i, h.term), storesEntry(name, i, h.term)},
+				"%s acknowledged log entry %d, but the synced data on its disk does not have it", name, i)
+			s.fail("durable-promise", "%s acknowledged entry %d (term %d), and its disk has term %d there (0: none; "+
+				"log %d to %d, snapshot %d)",
 				name, i, h.term, have, image.First, image.Last, image.SnapshotIndex())
 			return
 		}
@@ -41,17 +44,20 @@ func (s *shard) auditVote(n *node, image nodedisk.Image) {
 			return // a candidate stores its own vote while it asks the others
 		}
 		if image.Vote == n.name || !s.known.node(image.Vote).candidateIn[image.VoteTerm] {
-			s.fail("durable-promise", "the disk of %s has a vote for %q in term %d, who never asked for it", n.name, image.Vote, image.VoteTerm)
+			s.fail("durable-promise", "the disk of %s has a vote for %q in term %d, who never asked for it",
+				n.name, image.Vote, image.VoteTerm)
 		}
 	case n.lastVoteTerm == 0:
 	// a candidate asks the others before it has stored its own vote
 	case candidate == n.name && !s.known.leads(n.name, n.lastVoteTerm):
 	case image.VoteTerm < n.lastVoteTerm:
 		s.report.explainLostVote(n.name, candidate, n.lastVoteTerm)
-		s.fail("durable-promise", "%s voted for %s in term %d, and the vote on its disk is of term %d", n.name, candidate, n.lastVoteTerm, image.VoteTerm)
+		s.fail("durable-promise", "%s voted for %s in term %d, and the vote on its disk is of term %d",
+			n.name, candidate, n.lastVoteTerm, image.VoteTerm)
 	case image.Vote != candidate:
 		s.report.explainLostVote(n.name, candidate, n.lastVoteTerm)
-		s.fail("durable-promise", "%s voted for %s in term %d, and on its disk for %q", n.name, candidate, n.lastVoteTerm, image.Vote)
+		s.fail("durable-promise", "%s voted for %s in term %d, and on its disk for %q",
+			n.name, candidate, n.lastVoteTerm, image.Vote)
 	}
 }
 
@@ -73,7 +79,8 @@ func (s *shard) compareDisk(node string) *nodedisk.Image {
 	}
 	image, err := s.report.config.Durable(s.number, node)
 	if err != nil {
-		s.report.fail("durable-promise", fmt.Sprintf("%s acknowledged something, and its disk cannot be read: %v", node, err))
+		s.report.fail("durable-promise",
+			fmt.Sprintf("%s acknowledged something, and its disk cannot be read: %v", node, err))
 		return nil
 	}
 	s.report.reach("acknowledgement compared with the disk")

@@ -30,12 +30,23 @@ func TestBrokenPromisesAreReported(t *testing.T) {
 		"in a snapshot": {func(m *nodedisk.Image) {
 			m.Entries, m.Snapshots = nil, []nodedisk.Snapshot{{Index: 4, Term: 2, Good: true}}
 		}, ""},
-		"bad snapshot":    {func(m *nodedisk.Image) { m.Entries, m.Snapshots = nil, []nodedisk.Snapshot{{Index: 4, Term: 2}} }, "acknowledged entry 4"},
-		"term lost":       {func(m *nodedisk.Image) { m.Term = 1 }, "named term 2"},
-		"vote lost":       {func(m *nodedisk.Image) { m.VoteTerm, m.Vote = 0, "" }, "the vote on its disk is of term 0"},
-		"vote not told":   {func(m *nodedisk.Image) { m.Term, m.VoteTerm, m.Vote = 9, 9, "e" }, ""},
-		"own vote, torn":  {func(m *nodedisk.Image) { m.Term, m.VoteTerm, m.Vote = 9, 9, "b" }, `a vote for "b" in term 9, who never asked`},
-		"torn vote":       {func(m *nodedisk.Image) { m.Term, m.VoteTerm, m.Vote = 9, 9, "a" }, `a vote for "a" in term 9, who never asked`},
+		"bad snapshot": {func(m *nodedisk.Image) {
+			m.Entries = nil
+			m.Snapshots = []nodedisk.Snapshot{{Index: 4, Term: 2}}
+		}, "acknowledged entry 4"},
+		"term lost":     {func(m *nodedisk.Image) { m.Term = 1 }, "named term 2"},
+		"vote lost":     {func(m *nodedisk.Image) { m.VoteTerm, m.Vote = 0, "" }, "the vote on its disk is of term 0"},
+		"vote not told": {func(m *nodedisk.Image) { m.Term, m.VoteTerm, m.Vote = 9, 9, "e" }, ""},
+		"own vote, torn": {func(m *nodedisk.Image) {
+			m.Term = 9
+			m.VoteTerm = 9
+			m.Vote = "b"
+		}, `a vote for "b" in term 9, who never asked`},
+		"torn vote": {func(m *nodedisk.Image) {
+			m.Term = 9
+			m.VoteTerm = 9
+			m.Vote = "a"
+		}, `a vote for "a" in term 9, who never asked`},
 		"another vote":    {func(m *nodedisk.Image) { m.Vote = "c" }, `on its disk for "c"`},
 		"entry lost":      {func(m *nodedisk.Image) { m.Entries, m.Last = m.Entries[:3], 3 }, "acknowledged entry 4"},
 		"entry of before": {func(m *nodedisk.Image) { m.Entries[2].Term = 1 }, "acknowledged entry 3"},
@@ -51,7 +62,8 @@ func TestBrokenPromisesAreReported(t *testing.T) {
 			switch {
 			case c.want == "" && len(p.found) > 0:
 				t.Errorf("found fault: %q", p.found)
-			case c.want != "" && (!slices.Equal(p.oracles(), []string{"durable-promise"}) || !strings.Contains(p.found[0], c.want)):
+			case c.want != "" &&
+				(!slices.Equal(p.oracles(), []string{"durable-promise"}) || !strings.Contains(p.found[0], c.want)):
 				t.Errorf("got %q", p.found)
 			}
 		})
@@ -119,7 +131,10 @@ func TestOldSuffixOnDiskIsReported(t *testing.T) {
 			p.send("a", "b", 2, 4, 2, 4, 2, 2)
 			p.ack("a", "b", 2)
 			p.elect("c", "d", "e", 3, 4, 2)
-			p.tap.report.config.Durable = func(wire.Shard, string) (nodedisk.Image, error) { asked++; return m, nil }
+			p.tap.report.config.Durable = func(wire.Shard, string) (nodedisk.Image, error) {
+				asked++
+				return m, nil
+			}
 			p.tap.report.config.DurableEvery = 1000
 			p.send("c", "b", 3, 4, 2, 4, 3)
 			p.send("c", "b", 3, 5, 3, 4, 3)

@@ -135,7 +135,7 @@ func (s *raftState) recordProgress(q *request) {
 		}
 		s.progress[q.to] = p
 	}
-	if q.kind == installSnapshot || q.kind == appendEntries && q.PrevLogEntry <= p.sent {
+	if q.kind == installSnapshot || (q.kind == appendEntries && q.PrevLogEntry <= p.sent) {
 		p.sent = max(p.sent, q.end().index)
 	}
 }
@@ -154,7 +154,10 @@ func (s *raftState) configurationsBefore(c *configuration) (list []*configuratio
 		if index == 1 {
 			return append(list, s.configurations[0])
 		}
-		if at := slices.IndexFunc(s.configurations, func(old *configuration) bool { return old.index == index && old.term == term }); at >= 0 {
+		at := slices.IndexFunc(s.configurations, func(old *configuration) bool {
+			return old.index == index && old.term == term
+		})
+		if at >= 0 {
 			list = append(list, s.configurations[at])
 		}
 	}
@@ -176,7 +179,8 @@ func (s *raftState) wrongDisk(q *request) string {
 // TimeoutNow, or starts the first election of its shard.
 func (s *raftState) mayBeCandidate(n *node, term uint64) bool {
 	const firstElection = 2
-	return term == firstElection || n.preVoteIn[term] || n.candidateIn[term] || n.gotTimeoutNow || slices.ContainsFunc(s.configurations, func(c *configuration) bool { return len(c.voters) == 1 })
+	return term == firstElection || n.preVoteIn[term] || n.candidateIn[term] || n.gotTimeoutNow ||
+		slices.ContainsFunc(s.configurations, func(c *configuration) bool { return len(c.voters) == 1 })
 }
 
 // leads reports whether the node has sent messages as leader of the term.

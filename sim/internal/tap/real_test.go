@@ -86,7 +86,10 @@ func watch(list []record, fail func(oracle, detail string)) *tap.Tap {
 // be decoded, and a snapshot that was sent equals the state after the same entries.
 func TestRecordedNodesViolateNothing(t *testing.T) {
 	w := watch(recorded(t), func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) })
-	for _, probe := range []string{"leader elected", "vote granted", "one entry sent", "pipelined request", "InstallSnapshot sent", "snapshot sent as a whole", "leader restarted", "pre-vote denied to a stale log"} {
+	for _, probe := range []string{
+		"leader elected", "vote granted", "one entry sent", "pipelined request", "InstallSnapshot sent",
+		"snapshot sent as a whole", "leader restarted", "pre-vote denied to a stale log",
+	} {
 		if w.Reach()[probe] == 0 {
 			t.Errorf("never seen: %s", probe)
 		}
@@ -118,7 +121,8 @@ func TestChangedEntryInRecordingIsReported(t *testing.T) {
 	seen := map[string]int{}
 	for i := range list {
 		e := &list[i]
-		if at := bytes.Index(e.bytes, []byte("Data")); e.event == 'S' && !e.back && e.bytes[0] == 0 && at > 0 && e.bytes[at+len("Data")] != 0xc0 {
+		at := bytes.Index(e.bytes, []byte("Data"))
+		if e.event == 'S' && !e.back && e.bytes[0] == 0 && at > 0 && e.bytes[at+len("Data")] != 0xc0 {
 			// not nil
 			e.bytes[at+len("Data")+8]++
 			break

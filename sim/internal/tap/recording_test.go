@@ -44,8 +44,12 @@ func TestEvidenceShowsTheLogOfAVoterThatWasLeader(t *testing.T) {
 	p.ack("a", "b", 2)
 	p.collectEvidence(&got)
 	p.vote("c", "a", 3, 1, 2)
-	want := []string{"a voted for c, whose log is older than its own: it ends at entry 1 of term 2, not at entry 3 of term 2",
-		"a sends b log entry 3 as leader in term 2", "c votes for itself and asks a for a vote in term 3", "a votes for c in term 3"}
+	want := []string{
+		"a voted for c, whose log is older than its own: it ends at entry 1 of term 2, not at entry 3 of term 2",
+		"a sends b log entry 3 as leader in term 2",
+		"c votes for itself and asks a for a vote in term 3",
+		"a votes for c in term 3",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}

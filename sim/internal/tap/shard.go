@@ -24,9 +24,14 @@ type shardSet struct {
 
 func newShard(report *reporter, number wire.Shard, voters []string) *shard {
 	return &shard{number: number, report: report, known: &raftState{
-		configurations: []*configuration{{voters: voters}}, nodes: map[string]*node{}, progress: map[string]*progress{},
-		entries: map[uint64]map[uint64]*sentEntry{}, terms: map[uint64]*termState{}, votes: map[voteGiven]bool{}, committed: map[uint64]committedEntry{},
-		elections: map[uint64]timeline.Time{},
+		configurations: []*configuration{{voters: voters}},
+		nodes:          map[string]*node{},
+		progress:       map[string]*progress{},
+		entries:        map[uint64]map[uint64]*sentEntry{},
+		terms:          map[uint64]*termState{},
+		votes:          map[voteGiven]bool{},
+		committed:      map[uint64]committedEntry{},
+		elections:      map[uint64]timeline.Time{},
 	}}
 }
 
@@ -86,7 +91,8 @@ func (s *shard) replied(c *connection, q *request, r *reply, problem string) {
 	n := s.known.node(q.to)
 	n.answered(q)
 	if r != nil && q.wrongDisk != "" {
-		s.fail("raft-wrong-disk", "%s has another disk than it joined with, and takes part: %s was answered", q.wrongDisk, q)
+		s.fail("raft-wrong-disk", "%s has another disk than it joined with, and takes part: %s was answered",
+			q.wrongDisk, q)
 	}
 	if problem != "" {
 		s.report.reach("request answered by an error")
@@ -105,10 +111,12 @@ func (s *shard) replied(c *connection, q *request, r *reply, problem string) {
 	}
 	s.checkTerm(q.to, r.Term, "the reply to "+q.String())
 	if r.Term < c.replied {
-		s.fail("raft-term-back", "%s replied with term %d and then, on the same connection, with %d to %s", q.to, c.replied, r.Term, q)
+		s.fail("raft-term-back", "%s replied with term %d and then, on the same connection, with %d to %s",
+			q.to, c.replied, r.Term, q)
 	}
 	if r.Term < q.minReplyTerm {
-		s.fail("raft-term-back", "%s had replied with term %d before it was asked, and replies with %d to %s", q.to, q.minReplyTerm, r.Term, q)
+		s.fail("raft-term-back", "%s had replied with term %d before it was asked, and replies with %d to %s",
+			q.to, q.minReplyTerm, r.Term, q)
 	}
 	c.replied = max(c.replied, r.Term)
 	n.repliedWith(r.Term)
@@ -127,8 +135,10 @@ func (s *shard) replied(c *connection, q *request, r *reply, problem string) {
 func (s *shard) checkTerm(name string, term uint64, in string) {
 	n := s.known.node(name)
 	if term < n.termBeforeStart {
-		s.report.explain([]proof{namesTerm(name, n.termBeforeStart), s.report.isCurrent}, "%s went back from term %d to term %d after a restart", name, n.termBeforeStart, term)
-		s.fail("raft-term-back", "%s names term %d after its restart and named %d before: %s", name, term, n.termBeforeStart, in)
+		s.report.explain([]proof{namesTerm(name, n.termBeforeStart), s.report.isCurrent},
+			"%s went back from term %d to term %d after a restart", name, n.termBeforeStart, term)
+		s.fail("raft-term-back", "%s names term %d after its restart and named %d before: %s",
+			name, term, n.termBeforeStart, in)
 	}
 	if term > n.term+3 && n.term > 0 {
 		s.report.reach("term jumped by more than 3")

@@ -36,7 +36,7 @@ func (s *shard) firstState() uint64 {
 func (s *raftState) splitInto(number wire.Shard) (index uint64) {
 	for i, c := range s.committed {
 		sent := s.entries[i][c.term]
-		if sent == nil || sent.entry.Type != commandEntry || index > 0 && i > index {
+		if sent == nil || sent.entry.Type != commandEntry || (index > 0 && i > index) {
 			continue // of several entries for one split, only the first is executed
 		}
 		decoded, err := store.DecodeEntry(sent.entry.Data)

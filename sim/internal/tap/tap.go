@@ -76,8 +76,21 @@ func New(c Config) *Tap {
 	if c.DurableEvery == 0 {
 		c.DurableEvery = 256
 	}
-	r := &reporter{config: c, fewestVoters: cmp.Or(c.Replicas, 3), decoder: newDecoder(), lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
-	return &Tap{report: r, shards: &shardSet{map[wire.Shard]*shard{}, r}, connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}}
+	r := &reporter{
+		config:       c,
+		fewestVoters: cmp.Or(c.Replicas, 3),
+		decoder:      newDecoder(),
+		lostData:     map[string]bool{},
+		failed:       map[string]int{},
+		reached:      map[string]int{},
+	}
+	return &Tap{
+		report:      r,
+		shards:      &shardSet{map[wire.Shard]*shard{}, r},
+		connections: map[uint64]*connection{},
+		clients:     map[uint64]*clientConnection{},
+		keys:        tlsKeys{},
+	}
 }
 
 // Opened implements vnet.Tap.
@@ -151,7 +164,8 @@ func (t *Tap) Started(shard wire.Shard, node string) {
 // Forget removes all promises of a node. Call it when a fault has destroyed durable data of the
 // node (an empty disk, an old copy, a sync without effect). The shard may then lose data.
 func (t *Tap) Forget(shard wire.Shard, node string) {
-	t.report.lostData[node] = true // for all shards, because a later split copies the lost replica's id to the new shard
+	// for all shards, because a later split copies the lost replica's id to the new shard
+	t.report.lostData[node] = true
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
 		t.shards.get(shard).known.node(replica).forget()
 	}

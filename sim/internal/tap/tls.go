@@ -40,7 +40,7 @@ func (t *Tap) Key(line string) bool {
 	label, rest, _ := strings.Cut(line, " ")
 	random, secret, _ := strings.Cut(rest, " ")
 	key, err := hex.DecodeString(secret)
-	if !strings.Contains(label, "_TRAFFIC_SECRET") && label != "EXPORTER_SECRET" || err != nil {
+	if (!strings.Contains(label, "_TRAFFIC_SECRET") && label != "EXPORTER_SECRET") || err != nil {
 		return false
 	}
 	if label == clientKeyLabel || label == serverKeyLabel {

@@ -67,7 +67,12 @@ func TestTLSIsDecrypted(t *testing.T) {
 		return keys.Write(b)
 	})
 	here, there := net.Pipe()
-	config := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}, InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, KeyLogWriter: log}
+	config := &tls.Config{
+		Certificates:       []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}},
+		InsecureSkipVerify: true,
+		MinVersion:         tls.VersionTLS13,
+		KeyLogWriter:       log,
+	}
 	dialer, listener := tls.Client(spy(here, 0), config), tls.Server(spy(there, 1), config)
 	question, answer := strings.Repeat("question ", 5000), strings.Repeat("answer ", 5000)
 	done := make(chan error)

@@ -22,7 +22,8 @@ func (s *shard) voteRequested(q *request) {
 		s.countCandidates(q)
 	}
 	if mine := n.certainEnd(q.Term); !(position{q.LastLogIndex, q.LastLogTerm}).upToDate(mine) {
-		s.report.explain([]proof{hasEntry(q.from, mine.index, mine.term), s.report.isCurrent}, "%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
+		s.report.explain([]proof{hasEntry(q.from, mine.index, mine.term), s.report.isCurrent},
+			"%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
 		s.fail("raft-forgot", "the candidate had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
 }
@@ -34,7 +35,8 @@ func (s *shard) vote(n *node, term uint64, candidate string, q *request) bool {
 	if old, ok := n.votes[term]; ok {
 		if old != candidate {
 			s.report.explainSecondVote(n.name, old, candidate, term)
-			s.fail("raft-vote-twice", "%s voted for %s in term %d and votes for %s: %s", n.name, old, term, candidate, q)
+			s.fail("raft-vote-twice", "%s voted for %s in term %d and votes for %s: %s",
+				n.name, old, term, candidate, q)
 		}
 		return false
 	}
@@ -88,12 +90,17 @@ func (s *shard) voted(q *request, a *reply) {
 	// A learner votes for every candidate, whatever its log (raftguard G9). That is safe because no
 	// entry was committed with the learner's help.
 	if mine := n.certainEnd(q.Term); !claim.upToDate(mine) && mine.index >= s.known.votesSince(n.name) {
-		s.report.explain([]proof{hasEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.report.isCurrent},
-			"%s voted for %s, whose log is older than its own: it ends at entry %d of term %d, not at entry %d of term %d",
+		s.report.explain([]proof{
+			hasEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.report.isCurrent,
+		},
+			"%s voted for %s, whose log is older than its own: it ends at entry %d of term %d, "+
+				"not at entry %d of term %d",
 			q.to, q.from, claim.index, claim.term, mine.index, mine.term)
-		s.fail("raft-vote-stale", "granted by a node that had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
+		s.fail("raft-vote-stale", "granted by a node that had acknowledged entries up to %d (term %d): %s",
+			mine.index, mine.term, q)
 	}
-	if c := s.known.committedConfiguration(); s.known.leads(q.from, q.Term) && s.known.votesFor(c, q.from, q.Term) > c.quorum() {
+	c := s.known.committedConfiguration()
+	if s.known.leads(q.from, q.Term) && s.known.votesFor(c, q.from, q.Term) > c.quorum() {
 		s.report.reach("vote granted after the election was won")
 	}
 	s.sampleDisk(q.to)
@@ -118,7 +125,8 @@ func (s *shard) install(q *request) {
 	if q.LastLogIndex > s.known.commit {
 		s.advance(t) // see checkCommitIndex
 	}
-	if last := q.LastLogIndex; last > max(s.known.commit, 1) && !s.known.commitsAfterChange(t, last) && !s.known.committedInEarlierTerm(t, last) {
+	if last := q.LastLogIndex; last > max(s.known.commit, 1) && !s.known.commitsAfterChange(t, last) &&
+		!s.known.committedInEarlierTerm(t, last) {
 		s.fail("raft-snapshot", "only entries up to %d are committed: %s", s.known.commit, q)
 	} else if d, ok := s.known.committed[q.LastLogIndex]; ok && d.term != q.LastLogTerm {
 		s.fail("raft-snapshot", "entry %d was committed with term %d: %s", q.LastLogIndex, d.term, q)

@@ -147,7 +147,7 @@ func (t *Tap) PossibleVoters(shard wire.Shard) (sets [][]string) {
 func (s *raftState) hasElected(candidate string, term uint64) bool {
 	hasLed := false
 	for _, t := range s.terms {
-		hasLed = hasLed || t.term < term && t.leader == candidate
+		hasLed = hasLed || (t.term < term && t.leader == candidate)
 	}
 	return slices.ContainsFunc(s.configurations, func(c *configuration) bool {
 		needed := c.quorum()

@@ -37,9 +37,17 @@ func configurationOf(t *testing.T, index, term uint64, voters, learners []string
 // TestVotersChangeWithTheLog: entries are committed by a majority of the voters in the leader's
 // log, and the voters of a shard are those of the newest committed configuration.
 func TestVotersChangeWithTheLog(t *testing.T) {
-	w := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[wire.Shard][]string{0: {"a", "b", "c"}}})
+	w := New(Config{
+		Fail:   func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) },
+		Voters: map[wire.Shard][]string{0: {"a", "b", "c"}},
+	})
 	s := w.shards.get(0)
-	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2}, acknowledged: map[string]uint64{"b": 5, "a~1": 5}}
+	leader := &termState{
+		term:         2,
+		leader:       "a",
+		log:          map[uint64]uint64{5: 2},
+		acknowledged: map[string]uint64{"b": 5, "a~1": 5},
+	}
 	if have := s.known.majority(leader); have != 5 {
 		t.Errorf("two of three voters have entry 5, and up to %d is committed", have)
 	}
@@ -58,7 +66,8 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 	isPossible := func(voters ...string) bool {
 		return slices.ContainsFunc(w.PossibleVoters(0), func(set []string) bool { return slices.Equal(set, voters) })
 	}
-	if !isPossible("a", "b", "c") || !isPossible("a", "b", "c", "a~1", "d") || !isPossible("a", "b", "c", "a~1", "d", "learner") {
+	if !isPossible("a", "b", "c") || !isPossible("a", "b", "c", "a~1", "d") ||
+		!isPossible("a", "b", "c", "a~1", "d", "learner") {
 		t.Errorf("before the change is committed, the possible voters are %v", w.PossibleVoters(0))
 	}
 	s.known.committed[5] = committedEntry{2, 2}
@@ -73,8 +82,16 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 // TestRemovalOfAVoterCommitsWithoutAReply: two of four voters have entry 5. They are a majority as
 // soon as the leader has removed one of the others.
 func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
-	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
-	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+	s := New(Config{
+		Fail:   func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) },
+		Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d"}},
+	}).shards.get(0)
+	leader := &termState{
+		term:         2,
+		leader:       "a",
+		log:          map[uint64]uint64{5: 2, 6: 2},
+		acknowledged: map[string]uint64{"b": 5},
+	}
 	s.recordConfiguration(members(t, 6, 2, "a", "b", "c"))
 	s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: 5})
 	if s.known.commit != 5 {
@@ -84,8 +101,16 @@ func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
 
 func TestReadIndexMayFollowARemovalThatWasNotSent(t *testing.T) {
 	failures := 0
-	s := New(Config{Fail: func(string, string) { failures++ }, Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
-	s.known.terms[2] = &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+	s := New(Config{
+		Fail:   func(string, string) { failures++ },
+		Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d"}},
+	}).shards.get(0)
+	s.known.terms[2] = &termState{
+		term:         2,
+		leader:       "a",
+		log:          map[uint64]uint64{5: 2, 6: 2},
+		acknowledged: map[string]uint64{"b": 5},
+	}
 	if s.checkReadIndex("a", "b", 2, 5); failures != 0 {
 		t.Error("an entry that two of four voters have is refused")
 	}
@@ -108,8 +133,16 @@ func TestCommitMayFollowAChangeThatWasNotSent(t *testing.T) {
 	} {
 		for index := uint64(5); index <= 6; index++ {
 			var failed []string
-			s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[wire.Shard][]string{0: c.voters}}).shards.get(0)
-			leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{c.other: 5}}
+			s := New(Config{
+				Fail:   func(oracle, _ string) { failed = append(failed, oracle) },
+				Voters: map[wire.Shard][]string{0: c.voters},
+			}).shards.get(0)
+			leader := &termState{
+				term:         2,
+				leader:       "a",
+				log:          map[uint64]uint64{5: 2, 6: 2},
+				acknowledged: map[string]uint64{c.other: 5},
+			}
 			s.known.terms[2] = leader
 			s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: index})
 			s.install(&request{from: "a", to: "b", Term: 2, LastLogIndex: index, LastLogTerm: 2})
@@ -140,10 +173,23 @@ func TestCommitIndexMayComeFromAnEarlierTerm(t *testing.T) {
 		"two of five voters":                {[]string{"a", "b", "c", "d", "e"}, "a", 5, 2, false},
 	} {
 		var failed []string
-		s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[wire.Shard][]string{0: c.voters}}).shards.get(0)
-		s.known.terms[2] = &termState{term: 2, leader: c.earlierLeader, log: map[uint64]uint64{5: c.entryTerm, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+		s := New(Config{
+			Fail:   func(oracle, _ string) { failed = append(failed, oracle) },
+			Voters: map[wire.Shard][]string{0: c.voters},
+		}).shards.get(0)
+		s.known.terms[2] = &termState{
+			term:         2,
+			leader:       c.earlierLeader,
+			log:          map[uint64]uint64{5: c.entryTerm, 6: 2},
+			acknowledged: map[string]uint64{"b": 5},
+		}
 		s.known.terms[3] = &termState{term: 3, leader: "a", log: map[uint64]uint64{}, acknowledged: map[string]uint64{}}
-		s.checkCommitIndex(&connection{}, s.known.terms[3], &request{from: "a", to: "b", Term: 3, LeaderCommitIndex: c.index})
+		s.checkCommitIndex(&connection{}, s.known.terms[3], &request{
+			from:              "a",
+			to:                "b",
+			Term:              3,
+			LeaderCommitIndex: c.index,
+		})
 		s.install(&request{from: "a", to: "b", Term: 3, LastLogIndex: c.index, LastLogTerm: c.entryTerm})
 		want := []string{"raft-commit", "raft-snapshot"}
 		if c.isAllowed {

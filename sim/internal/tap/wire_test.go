@@ -141,14 +141,25 @@ func entries(previous uint64, terms ...uint64) (list []*logEntry) {
 }
 
 func (p *play) send(from, to string, term, previous, previousTerm, commit uint64, terms ...uint64) {
-	p.ask(from, to, appendEntries, request{Term: term, PrevLogEntry: previous, PrevLogTerm: previousTerm, Entries: entries(previous, terms...), LeaderCommitIndex: commit})
+	p.ask(from, to, appendEntries, request{
+		Term:              term,
+		PrevLogEntry:      previous,
+		PrevLogTerm:       previousTerm,
+		Entries:           entries(previous, terms...),
+		LeaderCommitIndex: commit,
+	})
 }
 
 // sendSynced sends one entry that is no command, which a leader syncs first.
 func (p *play) sendSynced(from, to string, term, previous, previousTerm uint64) {
 	list := entries(previous, term)
 	list[0].Type = 1
-	p.ask(from, to, appendEntries, request{Term: term, PrevLogEntry: previous, PrevLogTerm: previousTerm, Entries: list})
+	p.ask(from, to, appendEntries, request{
+		Term:         term,
+		PrevLogEntry: previous,
+		PrevLogTerm:  previousTerm,
+		Entries:      list,
+	})
 }
 
 func (p *play) ack(from, to string, term uint64) {

@@ -10,7 +10,10 @@ import (
 
 func TestProgramThatNeverWaitsIsEnded(t *testing.T) {
 	for waits, want := range map[bool]error{false: errBusy, true: nil} {
-		m := &Machine{Config: Config{Timeline: &timeline.Timeline{}, Clock: NewClock()}, yield: func(struct{}) bool { return true }}
+		m := &Machine{
+			Config: Config{Timeline: &timeline.Timeline{}, Clock: NewClock()},
+			yield:  func(struct{}) bool { return true },
+		}
 		got := func() (err error) {
 			defer func() { err, _ = recover().(error) }()
 			for call := range maxBusyCalls + 1 {

@@ -35,7 +35,12 @@ type descriptors struct{ list []descriptor }
 const rootFD = 3
 
 func (d *descriptors) init() {
-	d.list = []descriptor{{used: true, stream: true}, {used: true, stream: true}, {used: true, stream: true}, {used: true, preopen: true}}
+	d.list = []descriptor{
+		{used: true, stream: true},
+		{used: true, stream: true},
+		{used: true, stream: true},
+		{used: true, preopen: true},
+	}
 }
 
 // add uses the lowest free number, as POSIX requires.

@@ -10,7 +10,7 @@ import (
 // path reads a path argument. It is relative to the root directory or to an open directory.
 func (k *kernel) path(mem Memory, fd, pointer, length uint64) (string, disk.Errno) {
 	d := k.fds.get(u32(fd))
-	if d == nil || !d.preopen && d.file == nil {
+	if d == nil || (!d.preopen && d.file == nil) {
 		return "", disk.EBADF
 	}
 	b, ok := mem.Read(u32(pointer), u32(length))
@@ -31,7 +31,12 @@ func (k *kernel) pathOpen(mem Memory, a []uint64) uint64 {
 	}
 	const create, directory, exclusive, truncate, appends = 1, 2, 4, 8, 1
 	o := u32(a[4])
-	f, errno := k.config.Disk.Open(name, disk.Open{Create: o&create != 0, DirectoryOnly: o&directory != 0, Exclusive: o&exclusive != 0, Truncate: o&truncate != 0})
+	f, errno := k.config.Disk.Open(name, disk.Open{
+		Create:        o&create != 0,
+		DirectoryOnly: o&directory != 0,
+		Exclusive:     o&exclusive != 0,
+		Truncate:      o&truncate != 0,
+	})
 	if errno != 0 {
 		return uint64(errno)
 	}

@@ -15,7 +15,8 @@ import (
 type mapped struct{ all []byte }
 
 func allocate(_, limit uint64) experimental.LinearMemory {
-	b, err := syscall.Mmap(-1, 0, int(limit), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
+	b, err := syscall.Mmap(-1, 0, int(limit), syscall.PROT_READ|syscall.PROT_WRITE,
+		syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
 	if err != nil {
 		panic(fmt.Sprintf("memory for a VM: %v", err))
 	}

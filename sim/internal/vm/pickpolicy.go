@@ -25,7 +25,7 @@ func (d *pickPolicy) pick(draw *rand.Rand, n, fair uint32) uint32 {
 	}
 	d.left--
 	switch {
-	case d.chance == 0 || d.chance < 1 && draw.Float64() >= d.chance:
+	case d.chance == 0 || (d.chance < 1 && draw.Float64() >= d.chance):
 		return fair
 	case d.newest:
 		return n - 1

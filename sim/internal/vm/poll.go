@@ -125,7 +125,7 @@ func (m *Machine) anyReady() bool {
 
 func (m *Machine) ready(s subscription) bool {
 	d := m.kernel.fds.get(s.fd)
-	return d == nil || s.kind == pollRead && d.readable() || s.kind == pollWrite && d.writable()
+	return d == nil || (s.kind == pollRead && d.readable()) || (s.kind == pollWrite && d.writable())
 }
 
 // events writes the events that have occurred to out, and returns their number. If no descriptor is

@@ -35,7 +35,8 @@ func NewWazero(ctx context.Context, o Options) (Engine, error) {
 			modules[f.Module] = e.runtime.NewHostModuleBuilder(f.Module)
 			names = append(names, f.Module)
 		}
-		modules[f.Module].NewFunctionBuilder().WithGoModuleFunction(hostFunction(uint32(number)), values(f.Params), values(f.Results)).Export(f.Name)
+		modules[f.Module].NewFunctionBuilder().WithGoModuleFunction(hostFunction(uint32(number)), values(f.Params),
+			values(f.Results)).Export(f.Name)
 	}
 	for _, name := range names {
 		if _, err := modules[name].Instantiate(ctx); err != nil {
@@ -64,8 +65,10 @@ type wazeroProgram struct {
 
 // Run implements Program.
 func (p *wazeroProgram) Run(ctx context.Context, m *Machine) error {
-	ctx = experimental.WithMemoryAllocator(context.WithValue(ctx, machineKey{}, m), experimental.MemoryAllocatorFunc(allocate))
-	instance, err := p.engine.runtime.InstantiateModule(ctx, p.code, wazero.NewModuleConfig().WithName("").WithStartFunctions())
+	ctx = experimental.WithMemoryAllocator(context.WithValue(ctx, machineKey{}, m),
+		experimental.MemoryAllocatorFunc(allocate))
+	instance, err := p.engine.runtime.InstantiateModule(ctx, p.code,
+		wazero.NewModuleConfig().WithName("").WithStartFunctions())
 	if err != nil {
 		return err
 	}

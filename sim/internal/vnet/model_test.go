@@ -73,12 +73,17 @@ func TestStreamsDeliverAPrefix(t *testing.T) {
 		rt.Repeat(map[string]func(*rapid.T){
 			"write": func(rt *rapid.T) { c.write(side(rt), rapid.IntRange(1, 100_000).Draw(rt, "bytes")) },
 			"read":  func(rt *rapid.T) { c.read(side(rt), rapid.IntRange(1, 100_000).Draw(rt, "bytes")) },
-			"run":   func(rt *rapid.T) { c.run(time.Duration(rapid.IntRange(1, 8000).Draw(rt, "ms")) * time.Millisecond) },
+			"run": func(rt *rapid.T) {
+				c.run(time.Duration(rapid.IntRange(1, 8000).Draw(rt, "ms")) * time.Millisecond)
+			},
 			"links": func(rt *rapid.T) {
 				links[side(rt)].Set(Conditions{
-					Delay: time.Duration(rapid.IntRange(0, 300).Draw(rt, "delay")) * time.Millisecond, Jitter: time.Duration(rapid.IntRange(0, 300).Draw(rt, "jitter")) * time.Millisecond,
-					Loss: rapid.SampledFrom([]float64{0, 0.3, 0.9}).Draw(rt, "loss"), Cut: rapid.IntRange(0, 3).Draw(rt, "cut") == 0,
-					Clogged: rapid.IntRange(0, 3).Draw(rt, "clogged") == 0, Bandwidth: rapid.SampledFrom([]int64{0, 10_000}).Draw(rt, "bandwidth"),
+					Delay:     time.Duration(rapid.IntRange(0, 300).Draw(rt, "delay")) * time.Millisecond,
+					Jitter:    time.Duration(rapid.IntRange(0, 300).Draw(rt, "jitter")) * time.Millisecond,
+					Loss:      rapid.SampledFrom([]float64{0, 0.3, 0.9}).Draw(rt, "loss"),
+					Cut:       rapid.IntRange(0, 3).Draw(rt, "cut") == 0,
+					Clogged:   rapid.IntRange(0, 3).Draw(rt, "clogged") == 0,
+					Bandwidth: rapid.SampledFrom([]int64{0, 10_000}).Draw(rt, "bandwidth"),
 				})
 			},
 			"reset": func(rt *rapid.T) {
@@ -105,7 +110,8 @@ func TestStreamsDeliverAPrefix(t *testing.T) {
 		}
 		whole := bytes.Equal(c.sent[0], c.got[0]) && bytes.Equal(c.sent[1], c.got[1])
 		if !whole && c.nearE == 0 && c.farE == 0 {
-			rt.Fatalf("%d of %d and %d of %d bytes arrived, and nobody was told", len(c.got[0]), len(c.sent[0]), len(c.got[1]), len(c.sent[1]))
+			rt.Fatalf("%d of %d and %d of %d bytes arrived, and nobody was told",
+				len(c.got[0]), len(c.sent[0]), len(c.got[1]), len(c.sent[1]))
 		}
 	})
 }
@@ -119,15 +125,22 @@ func TestBothSidesSeeTheEnd(t *testing.T) {
 		"reset":           {func(c *connection) { c.network.Reset(c.a, c.b) }, ECONNRESET, time.Second},
 		"peer was killed": {func(c *connection) { c.b.Crash(false) }, ECONNRESET, time.Second},
 		"peer lost power": {func(c *connection) { c.b.Crash(true) }, ETIMEDOUT, time.Minute},
-		"peer came back":  {func(c *connection) { c.b.Crash(true); c.b.Start() }, ECONNRESET, time.Second},
-		"cut":             {func(c *connection) { c.network.Link(c.a, c.b).Set(Conditions{Cut: true}) }, ETIMEDOUT, time.Minute},
-		"forgotten":       {func(c *connection) { c.network.Forget(c.a, c.b, 1, rand.New(rand.NewPCG(1, 1))) }, 0, time.Hour},
+		"peer came back": {func(c *connection) {
+			c.b.Crash(true)
+			c.b.Start()
+		}, ECONNRESET, time.Second},
+		"cut": {
+			func(c *connection) { c.network.Link(c.a, c.b).Set(Conditions{Cut: true}) }, ETIMEDOUT, time.Minute,
+		},
+		"forgotten": {func(c *connection) { c.network.Forget(c.a, c.b, 1, rand.New(rand.NewPCG(1, 1))) }, 0, time.Hour},
 		"peer of a forgotten one was killed": {func(c *connection) {
 			c.network.Forget(c.a, c.b, 1, rand.New(rand.NewPCG(1, 1)))
 			c.b.Crash(false)
 		}, 0, time.Hour},
-		"lost reset":       {lostReset, ECONNRESET, 10 * time.Second},
-		"cut after a byte": {func(c *connection) { c.network.Link(c.a, c.b).CutAfter(1, nil) }, ECONNRESET, time.Second},
+		"lost reset": {lostReset, ECONNRESET, 10 * time.Second},
+		"cut after a byte": {
+			func(c *connection) { c.network.Link(c.a, c.b).CutAfter(1, nil) }, ECONNRESET, time.Second,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := connect(t)

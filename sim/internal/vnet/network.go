@@ -47,7 +47,14 @@ type Tap interface {
 
 // New returns a network without hosts.
 func New(t *timeline.Timeline, seed uint64) *Network {
-	return &Network{Window: 256 << 10, GiveUpAfter: 20 * time.Second, timeline: t, seed: seed, hosts: map[string]*Host{}, links: map[[2]*Host]*Link{}}
+	return &Network{
+		Window:      256 << 10,
+		GiveUpAfter: 20 * time.Second,
+		timeline:    t,
+		seed:        seed,
+		hosts:       map[string]*Host{},
+		links:       map[[2]*Host]*Link{},
+	}
 }
 
 // Host is the network card and the kernel of a VM. It survives the end of the program, but not

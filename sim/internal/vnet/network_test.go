@@ -25,6 +25,7 @@ func TestAllProgramsOfAHostAreWoken(t *testing.T) {
 	}
 	c.run(time.Second)
 	if ended.wakes > 0 || first.wakes == 0 || second.wakes == 0 {
-		t.Errorf("woken: the one that has ended %d times, the first %d, the second %d", ended.wakes, first.wakes, second.wakes)
+		t.Errorf("woken: the one that has ended %d times, the first %d, the second %d",
+			ended.wakes, first.wakes, second.wakes)
 	}
 }

@@ -33,7 +33,10 @@ func Vet(ctx context.Context, config Config, packages ...string) error {
 // Files lists the source files of the packages and all their dependencies. Each file is named by
 // its package's import path, a slash, and its path within the package.
 func Files(ctx context.Context, config Config, packages ...string) (map[string]bool, error) {
-	cmd, err := command(ctx, config, "list", append([]string{"-deps", "-json=ImportPath,GoFiles,SFiles,HFiles,EmbedFiles"}, packages...)...)
+	cmd, err := command(ctx, config, "list", append([]string{
+		"-deps",
+		"-json=ImportPath,GoFiles,SFiles,HFiles,EmbedFiles",
+	}, packages...)...)
 	if err != nil {
 		return nil, err
 	}

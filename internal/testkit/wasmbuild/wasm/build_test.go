@@ -41,12 +41,15 @@ func TestModulesAreCopiedOnce(t *testing.T) {
 	if _, err := os.Stat(mark); err != nil || again["go.etcd.io/bbolt"] != first["go.etcd.io/bbolt"] {
 		t.Errorf("nothing changed, but the copy was made anew: %v", err)
 	}
-	c.Patches = []Patch{{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Files: map[string]string{"extra.go": "package bbolt\n"}}}
+	c.Patches = []Patch{
+		{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Files: map[string]string{"extra.go": "package bbolt\n"}},
+	}
 	other, err := c.prepare(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(other["go.etcd.io/bbolt"], "extra.go")); err != nil || other["go.etcd.io/bbolt"] == first["go.etcd.io/bbolt"] {
+	if _, err := os.Stat(filepath.Join(other["go.etcd.io/bbolt"], "extra.go")); err != nil ||
+		other["go.etcd.io/bbolt"] == first["go.etcd.io/bbolt"] {
 		t.Errorf("a further patch got no copy of its own: %v", err)
 	}
 	left, err := filepath.Glob(filepath.Join(c.Work, "making-*"))
@@ -60,12 +63,23 @@ func TestWrongPatchesAreRefused(t *testing.T) {
 		patch Patch
 		want  string
 	}{
-		"other version":  {Patch{Module: "github.com/hashicorp/raft", Version: "v1.0.0"}, `is for v1.0.0, go.mod has "v1.7.3"`},
-		"two versions":   {Patch{Module: "go.etcd.io/bbolt", Version: "v1.4.0"}, "v1.4.0"},
-		"text not there": {Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Edits: []Edit{{"db.go", "no such text", ""}}}, "0 times"},
-		"text twice":     {Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Edits: []Edit{{"db.go", "db.file", ""}}}, "want once"},
-		"nothing there":  {Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Replace: map[string]string{"none.go": ""}}, "none.go"},
-		"file exists":    {Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Files: map[string]string{"db.go": ""}}, "exists"},
+		"other version": {
+			Patch{Module: "github.com/hashicorp/raft", Version: "v1.0.0"}, `is for v1.0.0, go.mod has "v1.7.3"`,
+		},
+		"two versions": {Patch{Module: "go.etcd.io/bbolt", Version: "v1.4.0"}, "v1.4.0"},
+		"text not there": {
+			Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Edits: []Edit{{"db.go", "no such text", ""}}},
+			"0 times",
+		},
+		"text twice": {
+			Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Edits: []Edit{{"db.go", "db.file", ""}}}, "want once",
+		},
+		"nothing there": {
+			Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Replace: map[string]string{"none.go": ""}}, "none.go",
+		},
+		"file exists": {
+			Patch{Module: "go.etcd.io/bbolt", Version: "v1.5.0", Files: map[string]string{"db.go": ""}}, "exists",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			work := t.TempDir()
@@ -100,7 +114,8 @@ func TestReplacedFilesAreEdited(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := os.ReadFile(filepath.Join(directories["go.etcd.io/bbolt"], file))
-	if err != nil || !strings.HasPrefix(string(got), "// replaced\n") || !strings.Contains(string(got), "var DefaultPageSize = 4096") {
+	if err != nil || !strings.HasPrefix(string(got), "// replaced\n") ||
+		!strings.Contains(string(got), "var DefaultPageSize = 4096") {
 		t.Errorf("not both changes are there (%v)", err)
 	}
 }
@@ -118,12 +133,17 @@ func TestReplacesAndOverlay(t *testing.T) {
 	}
 	write("go.mod", "module github.com/hashicorp/raft\n")
 	c := Config{Root: root(t), Work: work, Replaces: map[string]string{"github.com/hashicorp/raft": own},
-		Overlay: map[string]string{filepath.Join(root(t), "internal", "network", "network.go"): write("other.go", "package network\n")}}
+		Overlay: map[string]string{
+			filepath.Join(root(t), "internal", "network", "network.go"): write("other.go", "package network\n"),
+		}}
 	flags, err := c.flags(t.Context(), map[string]string{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for flag, want := range map[string]string{"-modfile=": "github.com/hashicorp/raft => " + own, "-overlay=": "other.go"} {
+	for flag, want := range map[string]string{
+		"-modfile=": "github.com/hashicorp/raft => " + own,
+		"-overlay=": "other.go",
+	} {
 		i := slices.IndexFunc(flags, func(f string) bool { return strings.HasPrefix(f, flag) })
 		if i < 0 {
 			t.Fatalf("no %s in %q", flag, flags)
@@ -151,7 +171,14 @@ func TestFilesAreThoseOfTheBuild(t *testing.T) {
 	if err := os.WriteFile(added, []byte("package store\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	c := Config{Root: root(t), Work: work, Overlay: map[string]string{filepath.Join(root(t), "store", "added.go"): added, filepath.Join(root(t), "store", "apply.go"): ""}}
+	c := Config{
+		Root: root(t),
+		Work: work,
+		Overlay: map[string]string{
+			filepath.Join(root(t), "store", "added.go"): added,
+			filepath.Join(root(t), "store", "apply.go"): "",
+		},
+	}
 	files, err := Files(t.Context(), c, "./store", "go.etcd.io/bbolt")
 	if err != nil {
 		t.Fatal(err)

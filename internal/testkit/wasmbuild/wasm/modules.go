@@ -50,7 +50,9 @@ func find(ctx context.Context, root string, patches []Patch) (map[string]module,
 	}
 	for path, version := range want {
 		if got := found[path]; got.Dir == "" || got.Version != version {
-			return nil, fmt.Errorf("the patch of %s is for %s, go.mod has %q: look at the module's changes and write the patch anew", path, version, got.Version)
+			return nil, fmt.Errorf(
+				"the patch of %s is for %s, go.mod has %q: look at the module's changes and write the patch anew",
+				path, version, got.Version)
 		}
 	}
 	return found, nil

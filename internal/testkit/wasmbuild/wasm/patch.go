@@ -116,6 +116,8 @@ func LogPatches() []Patch {
 			"bolt_wasm.go":   ours("boltdb/bolt_wasm.go"),
 			"bolt_wasip1.go": ours("boltdb/bolt_wasip1.go"),
 		},
-		Edits: []Edit{{"bolt_unix.go", "// +build !windows,!plan9,!solaris\n", "// +build !windows,!plan9,!solaris,!wasip1\n"}},
+		Edits: []Edit{
+			{"bolt_unix.go", "// +build !windows,!plan9,!solaris\n", "// +build !windows,!plan9,!solaris,!wasip1\n"},
+		},
 	}}
 }

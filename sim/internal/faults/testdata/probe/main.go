@@ -93,17 +93,20 @@ func look() string {
 	case err == nil && string(who) != os.Args[3]:
 		return fmt.Sprintf("identity %q", who)
 	case err != nil:
-		if err := errors.Join(write("/data/node.json", []byte(record)), write("/data/identity.json", []byte(os.Args[3]))); err != nil {
+		err := errors.Join(write("/data/node.json", []byte(record)), write("/data/identity.json", []byte(os.Args[3])))
+		if err != nil {
 			return err.Error()
 		}
 	}
 	if node, err := os.ReadFile("/data/node.json"); err != nil || string(node) != record {
 		return fmt.Sprintf("node.json is damaged: %q, %v", node, err)
 	}
-	if want := bytes.Repeat([]byte{'x'}, len(synced)); !bytes.Equal(synced, want) || len(synced)%100 != 0 || err == nil && len(synced) == 0 {
+	want := bytes.Repeat([]byte{'x'}, len(synced))
+	if !bytes.Equal(synced, want) || len(synced)%100 != 0 || (err == nil && len(synced) == 0) {
 		return fmt.Sprintf("raft.db is damaged: %d bytes", len(synced))
 	}
-	if err := errors.Join(os.MkdirAll("/tree/a/b", 0o700), os.WriteFile("/tree/a/f", nil, 0o600), os.RemoveAll("/tree")); err != nil {
+	if err := errors.Join(os.MkdirAll("/tree/a/b", 0o700), os.WriteFile("/tree/a/f", nil, 0o600),
+		os.RemoveAll("/tree")); err != nil {
 		return err.Error()
 	}
 	unsynced, _ := os.ReadFile("/data/unsynced")
@@ -160,9 +163,15 @@ func plain(f *os.File, block []byte) {
 		return
 	}
 	_, _ = f.Seek(0, io.SeekStart)
-	took("write", func() error { _, err := f.Write(block); return err })
+	took("write", func() error {
+		_, err := f.Write(block)
+		return err
+	})
 	_, _ = f.Seek(0, io.SeekStart)
-	took("read", func() error { _, err := f.Read(make([]byte, len(block))); return err })
+	took("read", func() error {
+		_, err := f.Read(make([]byte, len(block)))
+		return err
+	})
 }
 
 // work writes 100 bytes again and again, with and without a sync, and makes and removes a name.
@@ -196,7 +205,10 @@ func work() {
 			}
 		}
 		var got int
-		took("pread", func() error { got, err = syscall.Pread(int(f.Fd()), make([]byte, 100), 0); return err })
+		took("pread", func() error {
+			got, err = syscall.Pread(int(f.Fd()), make([]byte, 100), 0)
+			return err
+		})
 		fmt.Println("read", got, err)
 		plain(p, block)
 		_, err = os.Create("/data/named")

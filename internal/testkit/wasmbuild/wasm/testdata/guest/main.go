@@ -276,12 +276,21 @@ func lock(file string) error {
 }
 
 func entry(i int) *raft.Log {
-	return &raft.Log{Index: uint64(i), Term: uint64(1 + i/100), Type: raft.LogCommand, Data: value(i, 1), AppendedAt: time.Unix(int64(i), 0).UTC()}
+	return &raft.Log{
+		Index:      uint64(i),
+		Term:       uint64(1 + i/100),
+		Type:       raft.LogCommand,
+		Data:       value(i, 1),
+		AppendedAt: time.Unix(int64(i), 0).UTC(),
+	}
 }
 
 // raftWrite appends n entries in batches, cuts both ends as raft does, and keeps a vote.
 func raftWrite(file string, n int) error {
-	log, err := raftboltdb.New(raftboltdb.Options{Path: file, BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}})
+	log, err := raftboltdb.New(raftboltdb.Options{
+		Path:        file,
+		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType},
+	})
 	if err != nil {
 		return err
 	}
@@ -323,7 +332,8 @@ func raftRead(file string, n int) error {
 		if err := log.GetLog(i, &got); err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
 		}
-		if want := entry(int(i)); got.Term != want.Term || !bytes.Equal(got.Data, want.Data) || !got.AppendedAt.Equal(want.AppendedAt) {
+		want := entry(int(i))
+		if got.Term != want.Term || !bytes.Equal(got.Data, want.Data) || !got.AppendedAt.Equal(want.AppendedAt) {
 			return fmt.Errorf("entry %d is %+v", i, got)
 		}
 	}
