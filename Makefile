@@ -38,8 +38,8 @@ release: ## archives and Debian packages, into dist/
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=remote.origin.url GIT_CONFIG_VALUE_0=. \
 		$(GORELEASER) release --clean $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
 
-check: ## before a commit: gofmt, vet, staticcheck, go test ./...
-	.ci/run format vet staticcheck
+check: ## before a commit: gofmt, vet, golangci-lint, go test ./...
+	.ci/run format vet lint
 	$(GO) test ./...
 
 nightly: ## the long forms of all tests (hours; root)

@@ -249,7 +249,7 @@ func (r *request) repeatableAfter(e *Error, mayBeApplied bool) bool {
 		return false
 	}
 	if e.Status == 0 || e.Status/100 == 2 { // the reply was missing or truncated
-		return e.Err != errNotKvorum && !errors.Is(e.Err, ErrClosed)
+		return !errors.Is(e.Err, errNotKvorum) && !errors.Is(e.Err, ErrClosed)
 	}
 	if e.Code == wire.CodeTransactionConflict {
 		return true

@@ -56,7 +56,7 @@ type container struct {
 		RestartPolicy  struct{ Name string }
 	}
 	NetworkSettings struct {
-		Ports map[string][]struct{ HostIp, HostPort string } //nolint:revive // the engine's names
+		Ports map[string][]struct{ HostIp, HostPort string } // the engine's names
 	}
 }
 

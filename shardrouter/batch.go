@@ -3,6 +3,7 @@ package shardrouter
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -176,7 +177,7 @@ func (g *shardBatch) keep(results kv.Results) {
 	broken := false
 	for _, i := range g.refused {
 		g.kept[i].Reply, g.kept[i].Err = results.Next()
-		_, broken = g.kept[i].Err.(*kv.TransportError)
+		_, broken = errors.AsType[*kv.TransportError](g.kept[i].Err)
 	}
 	g.refused = slices.DeleteFunc(repeatable(g.requests, g.kept), func(i int) bool {
 		return broken || wire.AsError(g.kept[i].Err).Code != wire.CodeMisdirected

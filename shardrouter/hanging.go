@@ -47,7 +47,7 @@ func (h *hangDetector) attempt(ctx context.Context, to kv.Target, try kv.Attempt
 	defer check.Stop()
 	err := try(ctx, to)
 	var noReply *kv.TransportError
-	if errors.As(err, &noReply) && context.Cause(ctx) == errHangs {
+	if errors.As(err, &noReply) && errors.Is(context.Cause(ctx), errHangs) {
 		return &kv.TransportError{To: noReply.To, Sent: noReply.Sent, Err: errHangs}
 	}
 	return err

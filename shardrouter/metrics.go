@@ -37,6 +37,7 @@ func newMetrics(registerer prometheus.Registerer, dir *Directory) *metrics {
 // countForward counts an attempt at another node that ended with err.
 func (m *metrics) countForward(err error) {
 	result := "answered"
+	//nolint:errorlint // replicas return these errors unwrapped, and this is a hot path
 	switch failed := err.(type) {
 	case *kv.TransportError:
 		result = "unsent"

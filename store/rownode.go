@@ -79,6 +79,7 @@ func (n *rowNode) search(key []byte) int {
 // overlaps these cache misses, whereas a binary search would incur them one after another. The
 // function must not be inlined, or the compiler would remove the reads.
 //
+//nolint:unparam // the result keeps the compiler from removing the loads
 //go:noinline
 func (n *rowNode) prefetch() (unused byte) {
 	for _, r := range n.rows[:n.count] {

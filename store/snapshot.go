@@ -14,8 +14,8 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 //	            configuration, totals, sum of all digests, number of slots and of split snapshots that
 //	            follow, hiddenUpTo
 //	table       once, at shard 0 only
-//	slot        once for each slot in use, ascending: revision, numbers of rows, idempotency rows, locks and decisions,
-//	            digest, removals
+//	slot        once for each slot in use, ascending: revision, numbers of rows, idempotency rows,
+//	            locks and decisions, digest, removals
 //	  rows        its rows in key order
 //	  idempotency its idempotency rows in key order
 //	  locks       those of its keys, in key order

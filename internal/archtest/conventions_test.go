@@ -204,10 +204,6 @@ func checkGoMod(mod string) (violations []string) {
 	if !has("toolchain " + toolchain) {
 		violations = append(violations, "go.mod does not pin the toolchain: toolchain "+toolchain)
 	}
-	if !has("tool honnef.co/go/tools/cmd/staticcheck") {
-		violations = append(violations,
-			"go.mod does not pin staticcheck: go get -tool honnef.co/go/tools/cmd/staticcheck")
-	}
 	if strings.Contains(strings.Replace(mod, module+"/client => ./client", "", 1), "=>") {
 		violations = append(violations,
 			"go.mod replaces a module other than the client: users would get other code than we test")
@@ -234,15 +230,13 @@ func TestGoModPinsVersions(t *testing.T) {
 }
 
 func TestMissingPinsAreReported(t *testing.T) {
-	const good = "module x\n\ntoolchain go1.26.8\n\nrequire go.etcd.io/bbolt v1.5.0\n\n" +
-		"tool honnef.co/go/tools/cmd/staticcheck\n"
+	const good = "module x\n\ntoolchain go1.26.8\n\nrequire go.etcd.io/bbolt v1.5.0\n"
 	if got := checkGoMod(good); len(got) > 0 {
 		t.Errorf("a correct go.mod is reported: %q", got)
 	}
 	for _, c := range []struct{ old, new, want string }{
 		{"go1.26.8", "go1.26.7", "pin the toolchain"},
 		{"toolchain go1.26.8\n", "", "pin the toolchain"},
-		{"tool honnef.co", "// honnef.co", "pin staticcheck"},
 		{"v1.5.0", "v1.5.0\n\nreplace a => b", "replaces a module"},
 		{"v1.5.0", "v1.3.5", "v1.4.3 or later"},
 		{"v1.5.0", "v1.4.2", "v1.4.3 or later"},

@@ -163,7 +163,7 @@ func (c *conn) awaitDisconnect(p []byte) (int, error) {
 	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 {
 		n, err = c.Conn.Read(p)
 	}
-	if err == io.EOF {
+	if errors.Is(err, io.EOF) {
 		err = network.AwaitReset(c.Conn)
 	}
 	if n == 0 {

@@ -74,6 +74,7 @@ func HasWrites(requests []*Request) bool {
 // IsForAnotherReplica reports whether a request was refused because the replica is not the leader,
 // or because another shard owns the key. Such a request was not applied.
 func IsForAnotherReplica(err error) bool {
+	//nolint:errorlint // a refusal that is wrapped in another error does not prove the outcome
 	refusal, ok := err.(*wire.Error)
 	return ok && (refusal.Code == wire.CodeMisdirected || refusal.Code == wire.CodeSlotMoved)
 }

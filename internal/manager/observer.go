@@ -55,7 +55,7 @@ func (ob *observer) observe(ctx context.Context) observation {
 		o.addNode(n, reports[i], ob.unreachable.note(n.Name, reports[i] != nil, time.Now()))
 		o.cluster.Nodes[i].DiskFails = ob.diskFails(n.Name, reports[i])
 		o.cluster.Nodes[i].SlowLink = hasSlowLink(n.Name, reports)
-		if errs[i] == errWiped {
+		if errors.Is(errs[i], errWiped) {
 			o.wiped = append(o.wiped, n)
 		}
 	}

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -60,7 +61,7 @@ func (s *Status) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 	}
 	report, err := reportOf(ctx, s.dir, n)
 	if err != nil {
-		state.Error, state.LostData = err.Error(), err == errWiped || err == errOtherDisk
+		state.Error, state.LostData = err.Error(), errors.Is(err, errWiped) || errors.Is(err, errOtherDisk)
 		return state
 	}
 	state.Joined, state.NotReady = report.Joined, report.NotReady

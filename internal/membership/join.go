@@ -105,7 +105,7 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 		if missed := m.missedBy(next.adopt.ID); missed != "" && before.Plan == nil {
 			return missed, nil
 		}
-		_, err := m.change(func(r *record) bool {
+		err := m.change(func(r *record) bool {
 			if !unchanged(r) {
 				return false
 			}
@@ -117,7 +117,7 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 		m.cfg.Logger.Warn(
 			"the node that proposed the cluster has lost its disk before the cluster was created: " +
 				"its plan is forgotten")
-		_, err := m.change(func(r *record) bool {
+		err := m.change(func(r *record) bool {
 			if !unchanged(r) {
 				return false
 			}
@@ -137,7 +137,7 @@ func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	plan, _ := m.Plan()
 	// Try the address in the plan first. It is usually the right one, and then there is no need to
 	// wait for other nodes that are down.
-	first, _ := plan.node(m.cfg.Name)
+	first := plan.node(m.cfg.Name)
 	if slices.Contains(m.cfg.Join, first.PeerAddress) && m.probe(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
 		return first.PeerAddress
 	}

@@ -105,23 +105,23 @@ func (m *Member) record() record {
 }
 
 // change calls the given function on a copy of the record. If the function returns true, the copy
-// is stored durably and becomes the current record. The result reports whether that happened.
-func (m *Member) change(change func(*record) bool) (changed bool, err error) {
+// is stored durably and becomes the current record.
+func (m *Member) change(change func(*record) bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := m.mu.record
 	if !change(&next) {
-		return false, nil
+		return nil
 	}
 	if err := next.save(m.cfg.Directory); err != nil {
-		return false, err
+		return err
 	}
 	m.mu.record = next
 	select {
 	case m.news <- struct{}{}:
 	default:
 	}
-	return true, nil
+	return nil
 }
 
 // Info returns this node's description of itself.
@@ -181,7 +181,7 @@ func (m *Member) HasMade(shard wire.Shard, id string) bool {
 // SetMade durably records that the node has created a replica. It must be called before the replica
 // votes. From then on, the replica's directory must exist.
 func (m *Member) SetMade(made Replica) error {
-	_, err := m.change(func(r *record) bool {
+	return m.change(func(r *record) bool {
 		if slices.ContainsFunc(r.Replicas, func(o Replica) bool { return o.Shard == made.Shard && o.ID == made.ID }) {
 			return false
 		}
@@ -189,14 +189,12 @@ func (m *Member) SetMade(made Replica) error {
 		slices.SortStableFunc(r.Replicas, func(a, b Replica) int { return int(a.Shard) - int(b.Shard) })
 		return true
 	})
-	return err
 }
 
 // Rewrite durably stores the current record again. After a failed change, the disk may hold either
 // the old or the changed record. Once Rewrite succeeds, the disk is known to hold the old record.
 func (m *Member) Rewrite() error {
-	_, err := m.change(func(*record) bool { return true })
-	return err
+	return m.change(func(*record) bool { return true })
 }
 
 // SetRemoved records durably that a replica is removed, before its directory is deleted.
@@ -211,7 +209,7 @@ func (m *Member) SetIndependent(shard wire.Shard, id string) error {
 }
 
 func (m *Member) changeReplica(shard wire.Shard, id string, change func(*Replica)) error {
-	_, err := m.change(func(r *record) bool {
+	return m.change(func(r *record) bool {
 		r.Replicas = slices.Clone(r.Replicas)
 		for i := range r.Replicas {
 			if r.Replicas[i].Shard == shard && r.Replicas[i].ID == id {
@@ -220,7 +218,6 @@ func (m *Member) changeReplica(shard wire.Shard, id string, change func(*Replica
 		}
 		return true
 	})
-	return err
 }
 
 // Table is the last slot table that the node has seen; nil if it has seen none.
@@ -228,14 +225,13 @@ func (m *Member) Table() *wire.Table { return m.record().Table }
 
 // SetTable stores the slot table durably, unless the stored table is at least as new.
 func (m *Member) SetTable(table wire.Table) error {
-	_, err := m.change(func(r *record) bool {
+	return m.change(func(r *record) bool {
 		if r.Table != nil && r.Table.Version >= table.Version {
 			return false
 		}
 		r.Table = &table
 		return true
 	})
-	return err
 }
 
 // Plan returns the plan with which the cluster was created. It reports false if the node does not
@@ -256,7 +252,7 @@ func (m *Member) Accept(proposal Proposal) error {
 		return err
 	}
 	var refusal error
-	_, err := m.change(func(r *record) bool {
+	err := m.change(func(r *record) bool {
 		switch {
 		case r.Plan == nil && proposal.knows(r.Name):
 			r.Plan, r.Created, r.Table = &plan, true, proposal.Table

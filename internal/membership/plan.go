@@ -72,14 +72,14 @@ func newPlan(id string, settings Settings, nodes []Node) Plan {
 	return p
 }
 
-// node finds a node by its name.
-func (p *Plan) node(name string) (Node, bool) {
+// node returns the node with a name, or the zero Node.
+func (p *Plan) node(name string) Node {
 	for _, n := range p.Nodes {
 		if n.Name == name {
-			return n, true
+			return n
 		}
 	}
-	return Node{}, false
+	return Node{}
 }
 
 // hasDisk reports whether one of the nodes has this disk.
@@ -97,7 +97,7 @@ func (p *Plan) Members() map[wire.Shard][]wire.Member {
 	members := map[wire.Shard][]wire.Member{}
 	for shard, names := range p.Shards {
 		for _, name := range names {
-			n, _ := p.node(name)
+			n := p.node(name)
 			members[wire.Shard(shard)] = append(members[wire.Shard(shard)], wire.Member{
 				ID:          n.Name,
 				PeerAddress: n.PeerAddress,

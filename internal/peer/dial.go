@@ -73,7 +73,7 @@ func handshake(ctx context.Context, conn net.Conn, self Identity, kind Kind, to 
 
 func exchange(conn net.Conn, self Identity, kind Kind, to Target) (Identity, error) {
 	h := hello{kind: kind, from: self, targetShard: to.Shard, targetNode: to.Node}
-	if _, err := conn.Write(appendFrame(nil, typeHello, h.append(nil))); err != nil {
+	if _, err := conn.Write(encodeFrame(typeHello, h.encode())); err != nil {
 		return Identity{}, fmt.Errorf("handshake: %w", err)
 	}
 	payload, err := readFrame(conn, typeAnswer)

@@ -41,8 +41,8 @@ func (e *versionError) Error() string {
 		e.theirs, version)
 }
 
-func appendFrame(dst []byte, kind byte, payload []byte) []byte {
-	dst = append(dst, magic...)
+func encodeFrame(kind byte, payload []byte) []byte {
+	dst := []byte(magic)
 	dst = append(dst, version, kind)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(payload)))
 	return append(dst, payload...)

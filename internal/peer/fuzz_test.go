@@ -6,14 +6,14 @@ import (
 )
 
 func FuzzHello(f *testing.F) {
-	f.Add(hello{kind: Raft, from: beta, targetShard: 2, targetNode: "s2n0"}.append(nil))
-	f.Add(hello{kind: API, from: Identity{Cluster: "c1", Node: "router-1"}}.append(nil))
+	f.Add(hello{kind: Raft, from: beta, targetShard: 2, targetNode: "s2n0"}.encode())
+	f.Add(hello{kind: API, from: Identity{Cluster: "c1", Node: "router-1"}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := decodeHello(b)
 		if err != nil {
 			return
 		}
-		if again := h.append(nil); !bytes.Equal(again, b) {
+		if again := h.encode(); !bytes.Equal(again, b) {
 			t.Fatalf("%x decodes to %+v, which encodes to %x", b, h, again)
 		}
 		if checkLengths(h.from.Cluster, h.from.Node, h.from.Disk, h.from.ClusterID, h.targetNode) != nil ||
@@ -24,14 +24,14 @@ func FuzzHello(f *testing.F) {
 }
 
 func FuzzAnswer(f *testing.F) {
-	f.Add(answer{self: alpha}.append(nil))
-	f.Add(answer{refusal: &Refusal{NotMember, "ask an administrator"}}.append(nil))
+	f.Add(answer{self: alpha}.encode())
+	f.Add(answer{refusal: &Refusal{NotMember, "ask an administrator"}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := decodeAnswer(b)
 		if err != nil {
 			return
 		}
-		if again := a.append(nil); !bytes.Equal(again, b) {
+		if again := a.encode(); !bytes.Equal(again, b) {
 			t.Fatalf("%x decodes to %+v, which encodes to %x", b, a, again)
 		}
 		if len(b) > maxPayload {
@@ -41,7 +41,7 @@ func FuzzAnswer(f *testing.F) {
 }
 
 func FuzzFrame(f *testing.F) {
-	f.Add(appendFrame(nil, typeHello, []byte("payload")), []byte("rest"))
+	f.Add(encodeFrame(typeHello, []byte("payload")), []byte("rest"))
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"), []byte{})
 	f.Fuzz(func(t *testing.T, b, rest []byte) {
 		r := bytes.NewReader(append(b[:len(b):len(b)], rest...))
@@ -56,7 +56,7 @@ func FuzzFrame(f *testing.F) {
 }
 
 func TestDetailIsCutToFit(t *testing.T) {
-	b := answer{refusal: &Refusal{NotMember, string(make([]byte, 5000))}}.append(nil)
+	b := answer{refusal: &Refusal{NotMember, string(make([]byte, 5000))}}.encode()
 	a, err := decodeAnswer(b)
 	if err != nil || len(a.refusal.Detail) != maxDetail {
 		t.Fatalf("got %v, %v", a, err)

@@ -109,7 +109,7 @@ func (e *Endpoint) check(h hello, self Identity) *Refusal {
 
 // reply sends a. If a is a refusal that was sent, it is returned as the error.
 func reply(conn net.Conn, a answer) error {
-	if _, err := conn.Write(appendFrame(nil, typeAnswer, a.append(nil))); err != nil {
+	if _, err := conn.Write(encodeFrame(typeAnswer, a.encode())); err != nil {
 		return fmt.Errorf("send the answer: %w", err)
 	}
 	if a.refusal != nil {

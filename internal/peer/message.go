@@ -15,8 +15,8 @@ type hello struct {
 	targetNode  string
 }
 
-func (h hello) append(dst []byte) []byte {
-	dst = append(dst, byte(h.kind))
+func (h hello) encode() []byte {
+	dst := []byte{byte(h.kind)}
 	dst = appendIdentity(dst, h.from)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(h.targetShard))
 	return appendText(dst, h.targetNode)
@@ -34,7 +34,8 @@ type answer struct {
 	self    Identity
 }
 
-func (a answer) append(dst []byte) []byte {
+func (a answer) encode() []byte {
+	var dst []byte
 	if a.refusal == nil {
 		return appendIdentity(append(dst, 0), a.self)
 	}

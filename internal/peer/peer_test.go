@@ -102,7 +102,7 @@ func TestFirstBytesMayFollowTheHelloAtOnce(t *testing.T) {
 	}
 	defer out.Close()
 	h := hello{kind: Raft, from: beta, targetShard: alpha.Shard, targetNode: alpha.Node}
-	if _, err := out.Write(append(appendFrame(nil, typeHello, h.append(nil)), "early"...)); err != nil {
+	if _, err := out.Write(append(encodeFrame(typeHello, h.encode()), "early"...)); err != nil {
 		t.Fatal(err)
 	}
 	in, err := s.Listener(Raft).Accept()
@@ -247,7 +247,7 @@ func TestDialChecksClusterID(t *testing.T) {
 			if _, err := readFrame(there, typeHello); err == nil {
 				self := alpha
 				self.ClusterID = cluster
-				_, _ = there.Write(appendFrame(nil, typeAnswer, answer{self: self}.append(nil)))
+				_, _ = there.Write(encodeFrame(typeAnswer, answer{self: self}.encode()))
 			}
 		}()
 		_, err := handshake(t.Context(), here, beta, Control, Target{Shard: alpha.Shard, Node: alpha.Node})
@@ -290,15 +290,15 @@ func TestDialFailsWithoutListener(t *testing.T) {
 }
 
 func TestGarbageIsClosed(t *testing.T) {
-	hi := hello{kind: Raft, from: beta}.append(nil)
-	oversized := appendFrame(nil, typeHello, make([]byte, maxPayload+1))
+	hi := hello{kind: Raft, from: beta}.encode()
+	oversized := encodeFrame(typeHello, make([]byte, maxPayload+1))
 	for name, bytes := range map[string][]byte{
 		"http":             []byte("GET /v1/kv/a HTTP/1.1\r\nHost: x\r\n\r\n"),
-		"an answer":        appendFrame(nil, typeAnswer, answer{self: beta}.append(nil)),
+		"an answer":        encodeFrame(typeAnswer, answer{self: beta}.encode()),
 		"oversized":        oversized,
-		"one byte missing": appendFrame(nil, typeHello, hi[:len(hi)-1]),
-		"one byte more":    appendFrame(nil, typeHello, append(hi[:len(hi):len(hi)], 0)),
-		"empty hello":      appendFrame(nil, typeHello, nil),
+		"one byte missing": encodeFrame(typeHello, hi[:len(hi)-1]),
+		"one byte more":    encodeFrame(typeHello, append(hi[:len(hi):len(hi)], 0)),
+		"empty hello":      encodeFrame(typeHello, nil),
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, nil, nil)

@@ -89,7 +89,7 @@ func TestErrorsNameTheSecretFile(t *testing.T) {
 func TestStrangersLearnNothing(t *testing.T) {
 	s := serve(t, NewSecurity([]access.Secret{access.NewSecret()}), nil)
 	for name, hello := range map[string]string{
-		"plain hello": string(appendFrame(nil, typeHello, hello{kind: API, from: beta}.append(nil))),
+		"plain hello": string(encodeFrame(typeHello, hello{kind: API, from: beta}.encode())),
 		"HTTP":        "GET / HTTP/1.1\r\nHost: a\r\n\r\n",
 	} {
 		conn, err := network.Dial(t.Context(), s.port.Addr().String())

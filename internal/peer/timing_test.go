@@ -101,7 +101,7 @@ func TestTricklingDialerGetsNoMoreTime(t *testing.T) {
 		conn := port.dial()
 		defer conn.Close()
 		start := time.Now()
-		frame := appendFrame(nil, typeHello, hello{kind: Raft, from: beta}.append(nil))
+		frame := encodeFrame(typeHello, hello{kind: Raft, from: beta}.encode())
 		ticks := time.NewTicker(time.Second)
 		defer ticks.Stop()
 		for _, b := range frame {

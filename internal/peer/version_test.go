@@ -17,7 +17,7 @@ func TestOtherVersionIsRefusedWithReason(t *testing.T) {
 		defer s.Close()
 		conn := port.dial()
 		defer conn.Close()
-		frame := appendFrame(nil, typeHello, make([]byte, 40000))
+		frame := encodeFrame(typeHello, make([]byte, 40000))
 		frame[4] = 9
 		if _, err := conn.Write(frame); err != nil { // a pipe's Write returns when all was read
 			t.Fatalf("the hello was not read to its end: %v", err)
@@ -40,7 +40,7 @@ func TestAnswerOfAnotherVersion(t *testing.T) {
 	go func() {
 		defer there.Close()
 		_, _ = readFrame(there, typeHello)
-		frame := appendFrame(nil, typeAnswer, []byte("whatever comes later"))
+		frame := encodeFrame(typeAnswer, []byte("whatever comes later"))
 		frame[4] = version + 1
 		_, _ = there.Write(frame)
 	}()

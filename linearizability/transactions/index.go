@@ -180,7 +180,7 @@ func (c *checker) readVersion(k *key, v, t int32) {
 	c.reads[t] = append(c.reads[t], state{k.number, v})
 }
 
-func (c *checker) reportUnwritten(k *key, t, at int32) {
+func (c *checker) reportUnwritten(t, at int32) {
 	c.found.add(c, UnwrittenRead, []int32{t}, func(name names) string {
 		return fmt.Sprintf("%s %s, but nobody wrote that. Each key starts absent: if it had this value before, "+
 			"the history must begin with a write of it", name(t), c.did(c.operation(t, at)))

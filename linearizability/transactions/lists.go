@@ -108,7 +108,7 @@ func (c *checker) writesOfList(k *key, order []string, reader listRead) []int32 
 					name(reader.by), c.did(c.operation(reader.by, reader.at)), show(element))
 			})
 		case !known:
-			c.reportUnwritten(k, reader.by, reader.at)
+			c.reportUnwritten(reader.by, reader.at)
 		case same.count > 1:
 			c.notUnique(k, element)
 		default:

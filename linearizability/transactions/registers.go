@@ -15,7 +15,7 @@ func (c *checker) registers() {
 		case read.Absent:
 			c.readVersion(k, k.chain[0], t)
 		case !known:
-			c.reportUnwritten(k, t, at)
+			c.reportUnwritten(t, at)
 		case same.count > 1:
 			c.notUnique(k, read.Value)
 		default:

@@ -71,7 +71,7 @@ func (c *checker) writeOfUnknown(k *key, t, at int32) (w int32, ok bool) {
 	read := c.operation(t, at)
 	same, known := k.byValue[read.Value]
 	if !known {
-		c.reportUnwritten(k, t, at)
+		c.reportUnwritten(t, at)
 		return 0, false
 	}
 	if same.unknowns > 1 {

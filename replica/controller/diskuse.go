@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -182,7 +183,7 @@ func (u *diskUse) takeSnapshot(ctx context.Context) (uint64, error) {
 	}
 	u.limitTrailing(r)
 	future := r.Snapshot()
-	if err := u.guard.Await(future, timeout); err != nil && err != raft.ErrNothingNewToSnapshot {
+	if err := u.guard.Await(future, timeout); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return 0, newError(wire.CodeConflict, "no snapshot could be taken: "+err.Error())
 	}
 	// not Newest: a later snapshot may still be arriving from the leader

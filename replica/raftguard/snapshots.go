@@ -50,6 +50,7 @@ func (t *transport) hasEntriesOf(r *raft.Raft, snapshot *raft.InstallSnapshotReq
 		return true, nil
 	}
 	var entry raft.Log
+	//nolint:errorlint // Raft compares this error with ==
 	switch err := t.log.GetLog(snapshot.LastLogIndex, &entry); err {
 	case nil:
 		return entry.Term == snapshot.LastLogTerm, nil

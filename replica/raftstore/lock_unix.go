@@ -23,8 +23,8 @@ func LockDirectory(path string) (unlock func() error, err error) {
 		return nil, err
 	}
 	err = syscall.EWOULDBLOCK
-	for end := time.Now().Add(lockTimeout); err == syscall.EWOULDBLOCK &&
-		time.Now().Before(end); time.Sleep(lockPause) {
+	end := time.Now().Add(lockTimeout)
+	for ; errors.Is(err, syscall.EWOULDBLOCK) && time.Now().Before(end); time.Sleep(lockPause) {
 		if err = syscall.Flock(int(directory.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 			return directory.Close, nil
 		}

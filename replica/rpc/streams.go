@@ -44,6 +44,7 @@ func fitsStream(req *kv.Request) bool {
 }
 
 func isRefusal(err error, code wire.Code) bool {
+	//nolint:errorlint // a refusal that is wrapped in another error does not prove the outcome
 	refusal, ok := err.(*wire.Error)
 	return ok && refusal.Code == code
 }

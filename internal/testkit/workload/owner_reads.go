@@ -166,6 +166,7 @@ func (p *application) takeBackup(prefix string) (header archive.Header, items []
 		p.Broken(BackupContents.errorf("%v", err))
 	}
 	slices.SortFunc(items, func(a, b client.Item) int { return strings.Compare(a.Key, b.Key) })
+	//nolint:errorlint // only a bare io.EOF means that the backup is complete
 	return header, items, err == io.EOF && header.Format != "" && !header.Loss.IsPartial()
 }
 

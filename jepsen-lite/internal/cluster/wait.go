@@ -36,6 +36,7 @@ func WaitFor(ctx context.Context, what string, condition func(context.Context) e
 		}
 		select {
 		case <-ctx.Done():
+			//nolint:errorlint // this asks whether the context has a cause of its own
 			if cause := context.Cause(ctx); cause != ctx.Err() {
 				return fmt.Errorf("waited in vain for %s: %w", what, cause)
 			}

@@ -34,7 +34,7 @@ func Format(w io.Writer, size uint64) error {
 	b := make([]byte, chunkBytes)
 	_, _ = rand.Read(b[:8]) // never fails
 	id := number(b, 0) | 1
-	appendChecksum(appendNumbers(append(b[:0], magic...), id, size))
+	putChecksum(appendNumbers(append(b[:0], magic...), id, size))
 	frame{id: id}.encode(b[ringOffset:])
 	for left := ringOffset + size; left > 0; left -= min(left, chunkBytes) {
 		if _, err := w.Write(b[:min(left, chunkBytes)]); err != nil {

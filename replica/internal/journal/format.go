@@ -38,7 +38,8 @@ func appendNumbers(b []byte, numbers ...uint64) []byte {
 // number returns the i-th number that appendNumbers has put into b.
 func number(b []byte, i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 
-func appendChecksum(b []byte) []byte { return binary.BigEndian.AppendUint32(b, checksum(b)) }
+// putChecksum stores the checksum of b in the four bytes after b, which b must have as capacity.
+func putChecksum(b []byte) { binary.BigEndian.PutUint32(b[len(b):len(b)+4], checksum(b)) }
 
 // hasChecksum reports whether the first n bytes are followed by their checksum.
 func hasChecksum(b []byte, n int) bool { return checksum(b[:n]) == binary.BigEndian.Uint32(b[n:]) }
@@ -53,7 +54,7 @@ func (f frame) end() uint64 { return f.position + wholeBlocks(frameHead+uint64(f
 
 // encode writes the header to the beginning of b.
 func (f frame) encode(b []byte) {
-	appendChecksum(appendNumbers(b[:0], f.id, f.position, f.tail, uint64(f.length)<<32|uint64(f.checksum)))
+	putChecksum(appendNumbers(b[:0], f.id, f.position, f.tail, uint64(f.length)<<32|uint64(f.checksum)))
 }
 
 func decodeFrame(b []byte) (f frame, ok bool) {

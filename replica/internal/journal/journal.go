@@ -216,7 +216,7 @@ func (j *Journal) writeMark() error {
 	}
 	b := j.blocks(block)
 	clear(b)
-	appendChecksum(appendNumbers(b[:0], j.ring.id, j.head))
+	putChecksum(appendNumbers(b[:0], j.ring.id, j.head))
 	j.mu.Unlock()
 	_, err := j.ring.file.WriteAt(b, markOffset)
 	j.mu.Lock()

@@ -101,7 +101,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 	n := newTestNode(t)
 	n.crash(false)
 	n.cached[len(magic)-1]++
-	appendChecksum(n.cached[:len(magic)+16])
+	putChecksum(n.cached[:len(magic)+16])
 	if err := n.start(); err != ErrVersion {
 		t.Error(err)
 	}

@@ -26,20 +26,20 @@ func damageFaults() map[string]class {
 		}
 	}
 	// atRest returns a class that crashes a node, damages its disk, and starts the node again.
-	atRest := func(line string, tier Tier, damage func(n *cluster.Node, inj *injection) string) class {
+	atRest := func(line string, damage func(n *cluster.Node, inj *injection) string) class {
 		return class{
 			line:   line,
-			tier:   tier,
+			tier:   Detectable,
 			draw:   draw,
 			inject: func(inj *injection) func() { return inj.damageWhileDown(damage) },
 		}
 	}
 	all := map[string]class{
-		"bit-flip": atRest("one bit of a file changes while the node is down", Detectable, flipBit),
+		"bit-flip": atRest("one bit of a file changes while the node is down", flipBit),
 		"record-flip": atRest(
 			"one bit of node.json, which names the node's cluster and its replicas, changes while the node is down",
-			Detectable, flipRecord),
-		"truncation": atRest("the end of a file is lost while the node is down", Detectable,
+			flipRecord),
+		"truncation": atRest("the end of a file is lost while the node is down",
 			func(n *cluster.Node, inj *injection) string {
 				e, ok := pickFile(n, inj)
 				if !ok || !n.Disk.Cut(e.Name, int64(inj.fault.Amount*float64(e.Size))) {
@@ -47,7 +47,7 @@ func damageFaults() map[string]class {
 				}
 				return e.Name + " truncated"
 			}),
-		"vanished-file": atRest("a file is missing when the node starts again", Detectable,
+		"vanished-file": atRest("a file is missing when the node starts again",
 			func(n *cluster.Node, inj *injection) string {
 				e, ok := pickFile(n, inj)
 				if !ok || !n.Disk.Vanish(e.Name) {
