@@ -1,14 +1,15 @@
-# One small image: the static program and nothing else. Any builder can build it, the one without BuildKit included, so: no
-# "# syntax=" line (it would be pulled), no RUN --mount, no here-documents, no COPY --link.
+# The image contains only the static program. Every builder must be able to build it, even without BuildKit. So this
+# file has no "# syntax=" line (which would pull an image), no RUN --mount, no here-documents and no COPY --link.
 FROM golang:1.26.8 AS build
 WORKDIR /src
-# The modules first: they change rarely, and the layer is kept as long as they don't.
+# Download the modules first. They rarely change, so this layer usually stays in the cache.
 COPY go.mod go.sum ./
 COPY client/go.mod client/
 RUN go mod download
 COPY . .
-# What "kvorum version" says: REVISION, or else the commit that the clone is at, by the few files of .git that are sent here.
-# Changes that are not committed can't be seen from here. -buildvcs=false: the rest of .git, which git would want, is missing.
+# "kvorum version" prints REVISION. Without REVISION it prints the commit of the clone, which is read from the few
+# files of .git that are in the build context. Uncommitted changes cannot be detected here. The build needs
+# -buildvcs=false because the rest of .git is missing.
 ARG REVISION
 RUN commit="$REVISION"; \
     if [ -z "$commit" ] && [ -f .git/HEAD ]; then \
@@ -29,8 +30,8 @@ LABEL org.opencontainers.image.title="kvorum" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"
 COPY --from=build /out/kvorum /kvorum
-# A fresh named volume takes its owner from the directory it is mounted on; without these it would be root's. 99 is the user
-# of HAProxy's images, with whom the router shares a directory.
+# A new named volume takes its owner from the directory on which it is mounted. Without these directories, the volumes
+# would belong to root. 99 is the user of HAProxy's images; the router shares a directory with HAProxy.
 COPY --from=build --chown=65532:65532 /out/data /data
 COPY --from=build --chown=65532:65532 /out/secret /secret
 COPY --from=build --chown=99:99 /out/haproxy /var/lib/haproxy

@@ -1,4 +1,4 @@
-# make check is what to run before a commit; .ci/run is what must pass.
+# Run make check before a commit. A change is acceptable only if .ci/run passes too.
 
 GO       ?= go
 FUZZTIME ?= 10s
@@ -6,7 +6,7 @@ FUZZ     ?= .
 BENCH    ?= .
 PACKAGES ?= ./... github.com/kvorum/kvorum/client/...
 
-# The release before this one: the commit that made the newest fixtures.
+# PREVIOUS is the commit of the previous release, which is the commit that made the newest fixtures.
 FIXTURES  = jepsen-lite/testdata/formats
 PREVIOUS ?= $(shell cat $$(ls -d $(FIXTURES)/v* | sort -V | tail -n 1)/commit)
 
@@ -33,7 +33,7 @@ build: ## all programs, into bin/
 	@if command -v cc >/dev/null; then $(MAKE) --no-print-directory kvsim; fi # the fast one, where there is a C compiler
 
 # A commit without a tag gets a version that ends in -dev and its time. GoReleaser ignores a
-# repository without a remote, so it gets one.
+# repository without a remote, so the recipe defines a remote in the environment.
 release: ## archives and Debian packages, into dist/
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=remote.origin.url GIT_CONFIG_VALUE_0=. \
 		$(GORELEASER) release --clean $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
@@ -48,7 +48,8 @@ nightly: ## the long forms of all tests (hours; root)
 sim: ## one simulated run; SEED=42
 	$(GO) run ./cmd/kvsim run --seed $(SEED)
 
-# Wasmtime comes with its C headers in a module, whose directory is known once it is downloaded; the same traces as with wazero, in half the time.
+# Wasmtime and its C headers come in a Go module, whose directory is known only after the download.
+# Wasmtime produces the same traces as wazero, in half the time.
 wasmtime = cd sim/wasmtime && $(GO) mod download github.com/bytecodealliance/wasmtime-go/v39 && CGO_CFLAGS="-O2 -I$$($(GO) list -m -f '{{.Dir}}' github.com/bytecodealliance/wasmtime-go/v39)/build/include" $(GO)
 
 kvsim: ## a faster simulator, bin/kvsim (needs a C compiler)
@@ -71,7 +72,7 @@ jepsen: ## faults on real processes; TIME=2m SEED=7
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --time $(TIME) --seed $(SEED) $(JEPSEN)
 
-# A million keys of 100 bytes in each of three or six shards, three times in memory: up to 8 GB.
+# Each of three or six shards gets a million keys of 100 bytes. With three replicas, this needs up to 8 GB of memory.
 grow: ## what clients notice while a cluster changes (hours)
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --kvorum bin/kvorum --keys 1000000 --clients 64 --many-clients 1024 --baseline 20s --runs 10 $(GROW)
@@ -90,8 +91,9 @@ upgrade: ## open the fixtures, then a rolling upgrade under load; PREVIOUS=commi
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --only upgrade --previous bin/previous/kvorum --kvorum bin/kvorum --baseline 12s $(GROW)
 
-# Six new clusters, so that both methods can check each run completely. A failed run does not stop
-# the others: sum sets the exit code, also if a run left no result.
+# The hour is divided into six runs, each on a new cluster, so that both the replay of the logs and
+# the search can check each history completely. A failed run does not stop the other runs.
+# jepsen-lite sum sets the exit code, and also fails if a run left no result.
 soak: ## an hour of jepsen-lite; SOAK=1m for six minutes
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-soak; mkdir jepsen-lite-soak; for n in 1 2 3 4 5 6; do \
@@ -103,16 +105,17 @@ jepsen-compose: ## faults on containers
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --target compose --time $(TIME) --seed $(SEED) $(JEPSEN)
 
-# Three new deployments of 5 minutes. After about 20,000 entries snapshots shorten the logs of a
-# shard, and only the search can check the history.
+# Each of the three runs takes 5 minutes on a new deployment. The runs are short because snapshots
+# truncate the logs of a shard after about 20,000 entries, and then only the search can check the history.
 soak-compose: # a quarter of an hour of jepsen-lite in containers, in three runs; ends with one table (docker)
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-soak-compose; mkdir jepsen-lite-soak-compose; for n in 1 2 3; do \
 		bin/jepsen-lite run --target compose --time $(SOAK_COMPOSE) --seed $$(($(SEED) + n - 1)) --out jepsen-lite-soak-compose/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
 	done; bin/jepsen-lite sum jepsen-lite-soak-compose/1 jepsen-lite-soak-compose/2 jepsen-lite-soak-compose/3
 
-# Four new clusters. Few operations, so that a busy machine does not change the times.
-outages: # how long each single fault leaves a shard without service, at leaders and followers: each fault 20 times, in 72 minutes
+# Each of the four runs uses a new cluster. The load is low, so that a busy machine does not distort the times.
+# Each fault is injected 20 times, at leaders and at followers.
+outages: # measure how long each single fault leaves a shard without service (72 minutes)
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-outages; mkdir jepsen-lite-outages; for n in 1 2 3 4; do \
 		bin/jepsen-lite run --nemesis single --time $(OUTAGES) --seed $$(($(SEED) + n - 1)) --rate 60 --clients 12 --kvorum bin/kvorum --out jepsen-lite-outages/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
@@ -125,7 +128,7 @@ bench: ## compare with etcd (25 minutes); QUICK=1 ONLY=regexp
 	$(GO) build -C bench -o ../bin/bench .
 	bin/bench $(if $(QUICK),--quick) --only '$(ONLY)' $(BENCHFLAGS)
 
-bench-keys: # latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and memory for three replicas of that)
+bench-keys: # compare the latency with 10^5, 10^6 and 10^7 keys to that with 10^4 (minutes; memory for three replicas)
 	$(MAKE) --no-print-directory bench ONLY=^keys-
 
 bench-applications: # transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)

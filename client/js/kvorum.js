@@ -118,7 +118,8 @@ export class Client {
     checkOptions(options, '{ ttlMs: 5000 }')
     const waiter = new Waiter(this, name.replace(/[^:/]*$/, 'lock:$&'))
     const lock = await waiter.acquire(options)
-    const left = waiter.leave() // awaited later, because leaving the queue can outlast the lock's TTL
+    // This is awaited later, because leaving the queue can outlast the lock's TTL.
+    const left = waiter.leave()
     let result, wasHeld
     try {
       result = await work(lock)
@@ -231,7 +232,8 @@ function refuseOptions(unknown) {
 
 // Endpoints, retries and outcomes
 
-// Nodes record these refusals of a single write under its idempotency key, so they cover all attempts.
+// Nodes record these refusals of a single write under its idempotency key, so they cover all
+// attempts.
 const RECORDED = ['precondition-failed', 'not-found', 'not-a-number', 'number-out-of-range']
 const RETRY_STATUSES = [408, 421, 429, 500, 502, 503, 504]
 // Nodes and proxies reject a malformed or unauthorized request with these, before executing it.
@@ -325,7 +327,8 @@ class Attempts {
   /** @type {Failure[]} */
   failures = []
   timeouts = 0
-  keyDeadline = Date.now() + KEY_LIFETIME_MS // the wall clock keeps running while the machine is suspended
+  // The wall clock keeps running while the machine is suspended.
+  keyDeadline = Date.now() + KEY_LIFETIME_MS
 
   /** @param {ApiRequest} request @param {number} timeoutMs @param {number} endpoints */
   constructor(request, timeoutMs, endpoints) {
@@ -738,7 +741,8 @@ class Lock {
     for (;;) {
       await sleep(Math.max(this.#renewed + ttl / 3 - performance.now(), ttl / 20), this.lost)
       if (this.isLost()) return
-      await this.#renew(abortAfter(ttl / 4)).catch(ignoreKvorumError) // the loop retries until the lock's deadline
+      // The loop retries until the lock's deadline.
+      await this.#renew(abortAfter(ttl / 4)).catch(ignoreKvorumError)
     }
   }
 
@@ -769,7 +773,10 @@ class Lock {
   }
 }
 
-/** One caller in the queue of a lock. The queue only decides who tries next, so its errors are ignored. */
+/**
+ * One caller in the queue of a lock. The queue only decides who tries next, so its errors are
+ * ignored.
+ */
 class Waiter {
   ticket = ''
   nextNumber = 0 // the number for a new ticket; 0 until the queue has been listed

@@ -21,7 +21,10 @@ export class Client {
   /** Reads a key. Returns null if it is absent. */
   get(key: Data, options?: Abortable): Promise<Item | null>
 
-  /** Stores a value and returns its revision. Without an expiry option, any earlier expiry is removed. */
+  /**
+   * Stores a value and returns its revision. Without an expiry option, any earlier expiry is
+   * removed.
+   */
   put(key: Data, value: Data, options?: WriteOptions & Expiry & Condition): Promise<number>
 
   /** Deletes a key and says whether it was there. */
@@ -133,7 +136,10 @@ export type Operation = { key: Data } & (
   | ({ op: 'increment' } & Addition & Expiry)
 )
 
-/** At most 128 comparisons and operations in total, and 4 MiB. A key may appear at most once in each branch. */
+/**
+ * At most 128 comparisons and operations in total, and 4 MiB. A key may appear at most once in each
+ * branch.
+ */
 export interface Transaction {
   compare?: Comparison[]
   then?: Operation[]
@@ -155,14 +161,19 @@ export interface TransactionResult {
 export interface RangeOptions extends Abortable {
   start?: Data
   end?: Data
-  /** Reads all keys at the same moment. A listing is then one page, and fails if it would exceed 100,000 keys. */
+  /**
+   * Reads all keys at the same moment. A listing is then one page, and fails if it would exceed
+   * 100,000 keys.
+   */
   snapshot?: boolean
 }
 
 export interface ListOptions extends RangeOptions {
   reverse?: boolean
   keysOnly?: boolean
-  /** Groups keys that contain the delimiter after the prefix, like directories; see Item.isPrefix. */
+  /**
+   * Groups keys that contain the delimiter after the prefix, like directories; see Item.isPrefix.
+   */
   delimiter?: Data
   limit?: number
   /** How many keys are in memory at a time. Default 1000. */
@@ -183,15 +194,20 @@ export interface WatchOptions extends Abortable {
 }
 
 /**
- * "ready": all keys that existed at the start have been delivered. Before this event, `id` may be empty.
- * "reset": changes were missed. Discard your copy of the keys. The current keys follow, then "ready".
+ * "ready": all keys that existed at the start have been delivered. Before this event, `id` may
+ * be empty.
+ * "reset": changes were missed. Discard your copy of the keys. The current keys follow, then
+ * "ready".
  */
 export type Event =
   | { kind: 'put' | 'deleted' | 'expired'; id: string; item: Item; previous?: Item }
   | { kind: 'ready' | 'reset'; id: string }
 
 export interface LockOptions {
-  /** The lock becomes free this long after its holder has died or failed to release it. Default 15,000. */
+  /**
+   * The lock becomes free this long after its holder has died or failed to release it. Default
+   * 15,000.
+   */
   ttlMs?: number
   /** How long to wait for the lock. Default: without limit. */
   waitMs?: number
@@ -206,7 +222,10 @@ export interface Lock {
   readonly token: number
   /** A comparison for transactions. It holds as long as nobody else can have the lock. */
   readonly condition: Comparison
-  /** Aborts when the lock is gone, or when renewals have failed until only a tenth of the TTL is left. */
+  /**
+   * Aborts when the lock is gone, or when renewals have failed until only a tenth of the TTL is
+   * left.
+   */
   readonly lost: AbortSignal
 }
 

@@ -6,7 +6,7 @@ set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 root=$1
 name=$2
-# `go env` outside of a module: a go.mod could ask for another toolchain
+# Run `go env` outside of any module, because a go.mod could select another toolchain.
 version=$(cd / && go env GOVERSION)
 if [ "golang:${version#go}" != "$name" ]; then
 	echo "$name is wanted, but the toolchain here is $version: install that version, or the image by a registry" >&2
@@ -20,7 +20,7 @@ install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-cer
 mkdir -p "$root"/{root,go,usr/local/go}
 (cd "$goroot" && tar -cf - bin src pkg/tool pkg/include lib VERSION go.env) | tar -xf - -C "$root/usr/local/go"
 settings=(-c 'ENV PATH=/go/bin:/usr/local/go/bin:/bin GOPATH=/go GOTOOLCHAIN=local' -c 'WORKDIR /go')
-for variable in GOPROXY GOSUMDB; do # where modules come from here
+for variable in GOPROXY GOSUMDB; do # the image downloads modules from the same sources as this machine
 	value=$(cd / && go env "$variable")
 	[ -z "$value" ] || settings+=(-c "ENV $variable=$value")
 done

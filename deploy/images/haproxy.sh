@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # haproxy.sh DIR: makes haproxy:VERSION-debian from Debian's installed package and prints that name.
-# As in the official Alpine variant: user haproxy is 99, /var/lib/haproxy is its home, there is a
-# shell and wget, HAProxy runs as master and worker in the foreground, SIGUSR1 is the soft stop.
+# The image behaves like the official Alpine variant. The user haproxy has the id 99 and the home
+# /var/lib/haproxy. The image has a shell and wget. HAProxy runs in the foreground in master-worker
+# mode, and SIGUSR1 stops it gracefully.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 root=$1/root

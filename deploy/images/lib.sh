@@ -1,9 +1,14 @@
 # Sourced by the scripts that make images.
 
-PATH=$PATH:/usr/sbin:/sbin # ldconfig and haproxy: an ordinary Debian user has neither directory in the PATH
+# ldconfig and haproxy are in these directories, which are not in the PATH of an ordinary Debian user.
+PATH=$PATH:/usr/sbin:/sbin
 
 as_root() {
-	if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
+	if [ "$(id -u)" = 0 ]; then
+		"$@"
+	else
+		sudo "$@"
+	fi
 }
 
 # one_at_a_time waits for other scripts that make images: they share apt and the file .env.
@@ -13,13 +18,16 @@ one_at_a_time() {
 	flock 8
 }
 
-# present IMAGE: the engine has it.
+# present IMAGE succeeds if the Docker engine has the image.
 present() { docker image inspect "$1" >/dev/null 2>&1; }
 
-# packages NAME...: installs what is missing.
+# packages NAME... installs those of the Debian packages that are missing.
 packages() {
 	local missing=() p
-	command -v apt-get >/dev/null || { echo "the image is not available from a registry, and there is no apt-get to install $*" >&2; return 1; }
+	if ! command -v apt-get >/dev/null; then
+		echo "the image is not available from a registry, and there is no apt-get to install $*" >&2
+		return 1
+	fi
 	for p in "$@"; do
 		dpkg -s "$p" 2>/dev/null | grep -q '^Status: .* installed' || missing+=("$p")
 	done
@@ -28,7 +36,7 @@ packages() {
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-# new_root DIR: an empty root directory that any user may enter.
+# new_root DIR creates a minimal root directory that any user may enter.
 new_root() {
 	mkdir -p "$1"/{bin,etc,tmp,var/lib}
 	chmod 755 "$1"
@@ -38,7 +46,7 @@ new_root() {
 	printf 'root:x:0:\n' >"$1/etc/group"
 }
 
-# add_busybox DIR: a shell and small tools, as the Alpine variants of official images have them.
+# add_busybox DIR adds a shell and small tools, like those in the Alpine variants of official images.
 add_busybox() {
 	local name
 	cp "$(command -v busybox)" "$1/bin/busybox"
@@ -47,8 +55,8 @@ add_busybox() {
 	done
 }
 
-# add_program DIR PROGRAM TARGET: PROGRAM as TARGET, with the shared libraries it names and those
-# that glibc loads by itself to resolve names.
+# add_program DIR PROGRAM TARGET copies PROGRAM to DIR/TARGET. It also copies the shared libraries
+# that the program links to, and those that glibc loads at run time to resolve names.
 add_program() {
 	local library
 	install -D -m 755 "$2" "$1/$3"
@@ -60,7 +68,7 @@ add_program() {
 	done
 }
 
-# build_image DIR NAME: builds DIR/Dockerfile; what the builder says is shown if it fails.
+# build_image DIR NAME builds DIR/Dockerfile. It shows the output of the builder only if the build fails.
 build_image() {
 	if ! docker build -q -t "$2" "$1" >"$1.log" 2>&1; then
 		cat "$1.log" >&2

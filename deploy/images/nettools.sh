@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# nettools.sh [--again]: makes kvorum/nettools:local unless it is there: nft and tc of Debian's
-# packages, with busybox. It is for jepsen-lite, which runs it in the network of a container to cut
-# that off, and not part of the deployment. It is not available from a registry. Needs docker and,
-# for what is not installed, apt-get (as root or by sudo).
+# nettools.sh [--again]: makes the image kvorum/nettools:local, unless it exists. The image has
+# busybox, and nft and tc from Debian's packages. jepsen-lite runs it in the network namespace of a
+# container to cut that container off. The image is not part of the deployment, and no registry has
+# it. The script needs docker, and apt-get (as root or by sudo) for packages that are not installed.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
@@ -22,5 +22,6 @@ add_busybox "$root"
 for program in nft tc; do
 	add_program "$root" "$(command -v $program)" "/usr/sbin/$program"
 done
-tar -C "$root" --numeric-owner --owner=0 --group=0 -cf - . | docker import -c 'ENV PATH=/usr/sbin:/bin' -c 'CMD ["nft", "--version"]' - "$name" >/dev/null
+tar -C "$root" --numeric-owner --owner=0 --group=0 -cf - . |
+	docker import -c 'ENV PATH=/usr/sbin:/bin' -c 'CMD ["nft", "--version"]' - "$name" >/dev/null
 echo "made $name"

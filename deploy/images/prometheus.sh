@@ -1,13 +1,19 @@
 #!/usr/bin/env bash
-# prometheus.sh DIR: makes prom/prometheus:vVERSION-debian from Debian's package, which is fetched
-# and unpacked but not installed (it would start a service), and prints that name. Directories, user and
-# flags are those of the official image.
+# prometheus.sh DIR: makes the image prom/prometheus:vVERSION-debian from Debian's package, and prints
+# that name. The package is only unpacked, because installing it would start a service. Directories,
+# user and flags are those of the official image.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 root=$1/root
 mkdir -p "$1/package"
-fetch() { (cd "$1/package" && apt-get -o APT::Sandbox::User=root download -qq prometheus >&2 && dpkg-deb -x prometheus_*.deb .); }
-if ! fetch "$1"; then # the lists may be missing or old
+fetch() {
+	(
+		cd "$1/package" &&
+			apt-get -o APT::Sandbox::User=root download -qq prometheus >&2 &&
+			dpkg-deb -x prometheus_*.deb .
+	)
+}
+if ! fetch "$1"; then # apt's package lists may be missing or old
 	as_root apt-get update -qq
 	fetch "$1"
 fi

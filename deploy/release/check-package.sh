@@ -1,5 +1,5 @@
 #!/bin/bash
-# The life of the Debian package. check.sh runs this in its container.
+# Installs, runs, upgrades and purges the Debian package. check.sh runs this script in its container.
 set -eux
 trap 'journalctl --no-pager --lines 30 --unit kvorum' ERR
 export KVORUM_ATTEMPTS=0 KVORUM_TIMEOUT=1m
@@ -13,7 +13,11 @@ kvorum put greeting hello
 [ "$(stat -c '%U %a' /var/lib/kvorum)" = "kvorum 700" ]
 
 bash -c '. /usr/share/bash-completion/bash_completion; _completion_loader kvorum; complete -p kvorum' | grep _kvorum
-zsh -c 'autoload compinit; compinit -D; _describe() { print -l $found }; words=(kvorum clu) CURRENT=2; $_comps[kvorum]' | grep ^cluster
+zsh -c 'autoload compinit
+	compinit -D
+	_describe() { print -l $found }
+	words=(kvorum clu) CURRENT=2
+	$_comps[kvorum]' | grep ^cluster
 
 echo "log-format: json" >>/etc/kvorum.yaml
 first=$(pid)
@@ -32,7 +36,7 @@ dpkg --purge kvorum
 [ -z "$(pgrep -x kvorum)" ]
 [ -z "$(find /etc /usr -name '*kvorum*')" ]
 
-# The data has stayed. Now with a secret, as in docs/deploy.md.
+# Purging must have kept the data. Install the package again, now with a secret as in docs/deploy.md.
 dpkg --install /kvorum.deb
 kvorum secret new /root/kvorum.secret
 install -m 600 -o kvorum /root/kvorum.secret /etc/kvorum.secret

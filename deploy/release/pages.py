@@ -1,4 +1,4 @@
-"""pages.py DIR copies the pages and the files for deployments to DIR, with what they link to.
+"""pages.py DIR copies the documentation and the deployment files to DIR, with the pages and images they link to.
 
 Links to source code, except to examples, become plain text.
 """
@@ -20,7 +20,7 @@ directories = {file.parent for file in files}
 
 
 def follow(page, link):
-    """Return what replaces a link, and add the page that it leads to."""
+    """Return the text that replaces a link, and add a linked page or image to the files to copy."""
     target = (page.parent / link[2]).resolve()
     if (target / "README.md").exists():
         target /= "README.md"
@@ -30,7 +30,7 @@ def follow(page, link):
     return link[1] if is_source else link[0]
 
 
-for file in files:  # follow appends to it
+for file in files:  # follow appends to files while this loop runs
     copy = OUT / file.relative_to(ROOT)
     copy.parent.mkdir(parents=True, exist_ok=True)
     shutil.copy(file, copy)

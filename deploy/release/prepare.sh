@@ -8,14 +8,14 @@ mkdir -p "$out/clients"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# With the dot, go ./... skips the examples there.
+# The name of the directory begins with a dot, so that the Go pattern ./... skips the examples in it.
 "${PYTHON:-/usr/bin/python3}" deploy/release/pages.py "$out/.pages"
 
 cp -r client/python client/js "$work/" # setuptools writes into the source
 # An installed client has no other pages beside it, so its links become the names of the files.
 sed -i 's|(example.py)|(../../client/python/example.py)|' "$work/python/README.md"
 sed -Ei 's|\[([^][]*)\]\(\.\./\.\./([^)#]*)[^)]*\)|\1 (`\2` in the archive of kvorum)|g' "$work"/*/README.md
-# Debian's Python has the build tools that docs/install.md names; another one in PATH may not.
+# Debian's Python has the build tools that docs/install.md names; another Python in PATH may not.
 "${PYTHON:-/usr/bin/python3}" -m build --wheel --no-isolation --outdir "$out/clients" "$work/python"
 npm pack --offline --no-update-notifier --pack-destination "$out/clients" "$work/js"
 
@@ -23,11 +23,15 @@ npm pack --offline --no-update-notifier --pack-destination "$out/clients" "$work
 {
 	echo "kvorum contains these Go modules. 'go mod download MODULE@VERSION' gets the source of a dependency."
 	{
-		go list -deps -f '{{with .Module}}{{.Path}}{{with .Version}}@{{.}}{{end}} {{.Dir}}{{end}}' ./cmd/kvorum | sort -u
+		go list -deps -f '{{with .Module}}{{.Path}}{{with .Version}}@{{.}}{{end}} {{.Dir}}{{end}}' ./cmd/kvorum |
+			sort -u
 		echo "$(go env GOVERSION) $(go env GOROOT)"
 	} | while read -r module directory; do
 		printf '\n===== %s\n\n' "$module"
-		find "$directory/" -maxdepth 1 -type f \( -iname 'licen[cs]e*' -o -iname 'copying*' -o -iname 'notice*' \) -exec cat {} + | grep '' ||
-			{ echo "$module has no licence file" >&2; exit 1; }
+		find "$directory/" -maxdepth 1 -type f \( -iname 'licen[cs]e*' -o -iname 'copying*' -o -iname 'notice*' \) \
+			-exec cat {} + | grep '' || {
+			echo "$module has no licence file" >&2
+			exit 1
+		}
 	done
 } >"$out/NOTICES"

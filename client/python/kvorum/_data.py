@@ -42,7 +42,8 @@ class Item:
     revision: int = 0
     ttl: float | None = None  # seconds left, if it was stored with a ttl
     expires_at: datetime | None = None
-    is_prefix: bool = False  # in a listing with a delimiter: the key is the common prefix of a group
+    # True if, in a listing with a delimiter, the key is the common prefix of a group.
+    is_prefix: bool = False
 
     @property
     def key(self) -> str:

@@ -35,7 +35,10 @@ class UnknownOutcome(KvorumError):
 
 
 class ConditionFailed(NotApplied):
-    """The condition of a write did not hold. `revision` is the key's revision, or 0 if it is absent."""
+    """The condition of a write did not hold.
+
+    `revision` is the key's revision, or 0 if it is absent.
+    """
 
     def __init__(self, code: str, detail: str, revision: int = 0) -> None:
         super().__init__(code, detail)

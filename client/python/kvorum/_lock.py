@@ -56,7 +56,8 @@ class Lock:
         self.lost = LostEvent()
         self._transport = transport
         self._ttl = ttl
-        self._renewed = time.monotonic()  # taken before the request, so the key outlives our deadline
+        # The time is taken before the request, so the key outlives our deadline.
+        self._renewed = time.monotonic()
 
     def _time_left(self) -> float:
         return self._renewed + 0.9 * self._ttl - time.monotonic()

@@ -75,7 +75,10 @@ class Put(_Expiring):
 
 @dataclass(frozen=True)
 class Increment(_Expiring):
-    """Add to a counter. If the sum is below `min` or above `max`, the whole transaction is refused."""
+    """Add to a counter.
+
+    If the sum is below `min` or above `max`, the whole transaction is refused.
+    """
 
     _op = "increment"
     by: int = 1
@@ -88,9 +91,9 @@ class Increment(_Expiring):
 class TransactionResult:
     """`succeeded` says whether all comparisons held.
 
-    `results` has one element for each executed operation: an Item, or None if the key was not found.
-    `results` itself is None if the transaction contains writes and the client had to retry it after
-    a lost reply, because nodes do not store the results.
+    `results` has one element for each executed operation: an Item, or None if the key was not
+    found. `results` itself is None if the transaction contains writes and the client had to retry
+    it after a lost reply, because nodes do not store the results.
     """
 
     succeeded: bool

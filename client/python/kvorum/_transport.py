@@ -25,7 +25,8 @@ FIRST_ATTEMPT_TIMEOUT = 2.0
 MAX_SILENCE = 15.0  # a node answers, or sends a heartbeat, within 10 s
 KEY_LIFETIME = 100.0  # nodes keep an idempotency key for at least 120 s
 
-# Nodes record these refusals of a single write under its idempotency key, so they cover all attempts.
+# Nodes record these refusals of a single write under its idempotency key, so they cover all
+# attempts.
 RECORDED = {"precondition-failed", "not-found", "not-a-number", "number-out-of-range"}
 RETRY_STATUSES = {408, 421, 429, 500, 502, 503, 504}
 # Nodes and proxies reject a malformed or unauthorized request with these, before executing it.
@@ -108,8 +109,9 @@ class Attempts:
         pause = backoff(count)
         if failure.status == 429 or count >= self._endpoints and not misconfigured:
             pause = max(pause, min(failure.retry_after, self._time_left() / 2))
-        # Retry a write only if the time left lets a node refuse it again. If the deadline interrupted
-        # the attempt, a write that is now known to be not applied would get an unknown outcome.
+        # Retry a write only if the time left lets a node refuse it again. If the deadline
+        # interrupted the attempt, a write that is now known to be not applied would get an unknown
+        # outcome.
         needed = took + 0.1 if self._request.write and self._is_not_applied() else 0
         if pause + needed >= self._time_left():
             return False
@@ -154,7 +156,8 @@ class Transport:
         self._endpoints = list({url.netloc: url for url in urls}.values())
         self._preferred = 0
         self._timeout = timeout
-        self._cluster: dict[str, str] = {}  # the Kvorum-Cluster header, learned from the first reply
+        # The Kvorum-Cluster header, learned from the first reply.
+        self._cluster: dict[str, str] = {}
         self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else None
         self._tls = tls
         self._closed = False

@@ -19,7 +19,8 @@ class Event:
     """An event of a watch. The item of "ready" and "reset" is empty.
 
     "ready": all keys that existed at the start of the watch have been delivered.
-    "reset": changes were missed. Discard your copy of the keys. The current keys follow, then "ready".
+    "reset": changes were missed. Discard your copy of the keys. The current keys follow, then
+    "ready".
     """
 
     kind: Literal["put", "deleted", "expired", "ready", "reset"]

@@ -4,10 +4,11 @@ import { fromJSON, fromText, toQuery, toURL } from './bytes.js'
 import { redraw } from './dom.js'
 
 const signInPath = '/console/api/sign-in'
-const requestTimeout = 30_000 // ms; above that of nodes and HAProxy, whose errors say more
+const requestTimeout = 30_000 // ms; longer than the timeouts of nodes and HAProxy, whose errors say more
 const reconnectPause = 1000 // ms
 
-// user has the name and permissions of the token. expired: the sign-in has ended without a sign-out.
+// user has the name and the permissions of the token. user.expired is true if the sign-in has ended
+// although the user did not sign out.
 export const user = { known: false, name: '', permissions: {}, expired: false }
 // The event "change" says that the user has changed.
 export const userEvents = new EventTarget()
@@ -15,7 +16,8 @@ export const userEvents = new EventTarget()
 const within = (key, prefixes = []) => prefixes.some(prefix => key.startsWith(fromText(prefix)))
 export const mayWrite = key => Boolean(user.permissions.admin) || within(key, user.permissions.write)
 export const mayRead = key => mayWrite(key) || within(key, user.permissions.read)
-export const readablePrefixes = () => user.permissions.admin ? [''] : [...new Set([...user.permissions.write ?? [], ...user.permissions.read ?? []])]
+export const readablePrefixes = () =>
+  user.permissions.admin ? [''] : [...new Set([...user.permissions.write ?? [], ...user.permissions.read ?? []])]
 
 function setUser(now, expired) {
   if (user.known && now.name === user.name) return
@@ -39,12 +41,13 @@ export async function signOut() {
   setUser(await call('DELETE', signInPath), false)
 }
 
-// A browser repeats a request without notice when its connection breaks. So "not applied" may be
-// about the second attempt only. With these errors the first attempt was refused, too.
+// A browser silently repeats a request when its connection breaks, so "not applied" may describe
+// only the second attempt. With the following errors, the first attempt must have been refused too.
 const finalRefusals = ['invalid-request', 'not-allowed', 'key-too-long', 'value-too-large']
 export const isFinal = error => finalRefusals.includes(error.code)
 
-// errorOf turns a problem of the API into an error. For a change it names the outcome.
+// errorOf turns a problem of the API into an error. If the request was a change, the message
+// also says what is known about the outcome.
 function errorOf(problem, isChange) {
   let message = problem.detail
   if (isChange && isFinal(problem)) message = 'Nothing was changed: ' + message
@@ -52,21 +55,27 @@ function errorOf(problem, isChange) {
   return Object.assign(new Error(message), { code: problem.code })
 }
 
-// The id of the cluster that this page shows. Another one refuses its requests.
+// The id of the cluster that this page shows. Any other cluster refuses the page's requests.
 let cluster = ''
 
 // send returns the body of the reply, or throws.
 async function send(method, path, { body, headers, timeout = requestTimeout } = {}) {
   let problem = { detail: 'there was no reply from kvorum' }
   try {
-    const response = await fetch(path, { method, body, headers: { 'Kvorum-Console': '1', 'Kvorum-Cluster': cluster, ...headers }, signal: AbortSignal.timeout(timeout) })
+    const response = await fetch(path, {
+      method, body,
+      headers: { 'Kvorum-Console': '1', 'Kvorum-Cluster': cluster, ...headers },
+      signal: AbortSignal.timeout(timeout),
+    })
     cluster ||= response.headers.get('Kvorum-Cluster') ?? ''
     if (response.ok) return await response.text()
     if (response.headers.has('Kvorum-Outcome')) problem = await response.json()
   } catch {
-    // No usable reply: problem keeps its first value.
+    // There was no usable reply, so problem keeps its initial value.
   }
-  if (problem.code === 'wrong-cluster') problem.detail = 'another cluster answers at this address now: load the page again to use it'
+  if (problem.code === 'wrong-cluster') {
+    problem.detail = 'another cluster answers at this address now: load the page again to use it'
+  }
   if (problem.code === 'token-needed' && path !== signInPath) loadUser().catch(() => {})
   throw errorOf(problem, method !== 'GET' && path !== signInPath)
 }
@@ -81,17 +90,24 @@ const lines = text => text.trimEnd().split('\n').map(line => JSON.parse(line))
 // deadline is the text of expires_at, if the key has one.
 export function rowOf(json) {
   const expires = json.ttl_ms ? performance.now() + json.ttl_ms : null
-  return { key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision, expires, deadline: json.expires_at }
+  return {
+    key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision,
+    expires, deadline: json.expires_at,
+  }
 }
 
-// list returns rows in the order of their keys, and a cursor if there may be more. range has the
-// bytes of prefix, and perhaps of start and delimiter. The row of a common prefix has only a key.
+// list returns rows in the order of their keys, and a cursor if there may be more rows. range has
+// the field prefix, and optionally start and delimiter, all as bytes. The row of a common prefix
+// has only a key.
 export async function list(range, limit) {
   const query = `${toQuery(range)}&limit=${limit}`
   const rows = lines(await send('GET', '/v1/kv?' + query))
   const end = rows.pop()
   if (!end.complete) throw new Error(end.problem?.detail ?? 'the listing was cut off: try again')
-  return { rows: rows.map(json => json.prefix || json.prefix_base64 ? { key: fromJSON(json, 'prefix') } : rowOf(json)), cursor: end.cursor }
+  return {
+    rows: rows.map(json => json.prefix || json.prefix_base64 ? { key: fromJSON(json, 'prefix') } : rowOf(json)),
+    cursor: end.cursor,
+  }
 }
 
 // isUpToDate reports whether the node can confirm with all shards that it has their newest data.

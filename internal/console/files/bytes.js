@@ -1,5 +1,5 @@
-// Keys and values are any bytes. Here they are strings with one character for each byte, which
-// compare as the server compares them.
+// Keys and values can contain any bytes. The console represents them as strings with one character
+// for each byte. Such strings sort in the same order as keys do on the server.
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const hex = byte => byte.charCodeAt(0).toString(16).padStart(2, '0')
@@ -7,9 +7,11 @@ const hex = byte => byte.charCodeAt(0).toString(16).padStart(2, '0')
 export function fromText(text) {
   if (/^[\0-\x7f]*$/.test(text)) return text
   const codes = new TextEncoder().encode(text)
-  const piece = 8192 // a call takes a limited number of arguments
+  const piece = 8192 // a function call takes only a limited number of arguments
   let bytes = ''
-  for (let at = 0; at < codes.length; at += piece) bytes += String.fromCharCode.apply(null, codes.subarray(at, at + piece))
+  for (let at = 0; at < codes.length; at += piece) {
+    bytes += String.fromCharCode.apply(null, codes.subarray(at, at + piece))
+  }
   return bytes
 }
 
@@ -27,8 +29,9 @@ export function toText(bytes) {
   }
 }
 
-// beginning returns about the first length bytes. It does not cut a character of UTF-8.
-export const beginning = (bytes, length) => bytes.slice(0, length) + bytes.slice(length, length + 3).match(/^[\x80-\xbf]*/)[0]
+// beginning returns about the first length bytes. It never cuts a UTF-8 character in two.
+export const beginning = (bytes, length) =>
+  bytes.slice(0, length) + bytes.slice(length, length + 3).match(/^[\x80-\xbf]*/)[0]
 
 // fromJSON reads the field "key" or "value" of a reply, which may be in base64.
 export function fromJSON(object, name) {
@@ -42,7 +45,8 @@ export function printable(bytes) {
   return `"${bytes.replace(/[^ -~]|["\\]/g, byte => '\\x' + hex(byte))}"`
 }
 
-// abridged is printable for lists, in which one long key must not take the space of all others.
+// abridged is like printable, but leaves out the middle of a long key, so that one key cannot fill
+// a whole list.
 export function abridged(bytes) {
   const characters = [...printable(bytes)]
   return (characters.length > 100 ? [...characters.slice(0, 60), '…', ...characters.slice(-30)] : characters).join('')
@@ -52,8 +56,10 @@ export const toURL = bytes => bytes.replace(/[^\w:/.-]/g, byte => '%' + hex(byte
 const fromURL = text => text.replace(/%([0-9a-f]{2})/gi, (_, digits) => fromHex(digits))
 
 // toQuery leaves out empty values. URLSearchParams would change bytes that are not UTF-8.
-export const toQuery = values => Object.entries(values).filter(([, bytes]) => bytes).map(([name, bytes]) => `${name}=${toURL(bytes)}`).join('&')
-export const fromQuery = query => Object.fromEntries([...query.matchAll(/(\w+)=([^&]*)/g)].map(([, name, text]) => [name, fromURL(text)]))
+export const toQuery = values =>
+  Object.entries(values).filter(([, bytes]) => bytes).map(([name, bytes]) => `${name}=${toURL(bytes)}`).join('&')
+export const fromQuery = query =>
+  Object.fromEntries([...query.matchAll(/(\w+)=([^&]*)/g)].map(([, name, text]) => [name, fromURL(text)]))
 
 export function toHex(bytes) {
   return Array.from(bytes, (byte, i) => hex(byte) + (i % 16 === 15 ? '\n' : ' ')).join('').trimEnd()
@@ -61,7 +67,9 @@ export function toHex(bytes) {
 
 export function fromHex(text) {
   const digits = text.replace(/\s/g, '')
-  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error('write each byte as two hexadecimal digits, such as 4f')
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) {
+    throw new Error('write each byte as two hexadecimal digits, such as 4f')
+  }
   return digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)))
 }
 

@@ -6,8 +6,8 @@ import { counted, number, sentence, size } from './format.js'
 import { overview, ownersOf, total } from './overview.js'
 import { table } from './widgets.js'
 
-const shardsForANode = 3 // more do not make a cluster faster
-const planTimeout = 30_000 // ms; HAProxy finds another node, or a node restarts, in less
+const shardsForANode = 3 // more shards for each node do not make a cluster faster
+const planTimeout = 30_000 // ms; long enough for HAProxy to find another node, or for a node to restart
 const nodePath = node => '/v1/cluster/nodes/' + encodeURIComponent(node)
 
 const slotCount = n => n.toLocaleString('en', { maximumFractionDigits: 3 })
@@ -19,14 +19,21 @@ export const split = shard => ({
   async plan() {
     const { slots, buckets: leaving } = await call('GET', '/console/api/split-plan/' + shard)
     this.slots = slots
-    const owned = leaving.map((_, slot) => ownersOf(slot).reduce((sum, owner) => sum + (owner.shard === shard ? owner.buckets : 0), 0))
+    const owned = leaving.map((_, slot) =>
+      ownersOf(slot).reduce((sum, owner) => sum + (owner.shard === shard ? owner.buckets : 0), 0))
     const staying = owned.map((buckets, slot) => buckets - leaving[slot])
     function row(name, buckets) {
       const share = part => part.shard === shard && owned[part.slot] && buckets[part.slot] / owned[part.slot]
-      return [name, slotCount(buckets.reduce((a, b) => a + b) / 256), number(total('keys', share)), size(Math.round(total('bytes', share))), number(total('load', share))]
+      return [
+        name, slotCount(buckets.reduce((a, b) => a + b) / 256),
+        number(total('keys', share)),
+        size(Math.round(total('bytes', share))),
+        number(total('load', share)),
+      ]
     }
     return [
-      table(['Afterwards', 'Slots', 'Keys', 'Data', 'Operations/s'], [row(`Shard ${shard}`, staying), row('New shard', leaving)]),
+      table(['Afterwards', 'Slots', 'Keys', 'Data', 'Operations/s'],
+        [row(`Shard ${shard}`, staying), row('New shard', leaving)]),
       h('p', 'Writes to the new shard wait for a moment. Shards cannot be merged again.'),
       overview.shards.length >= shardsForANode * overview.nodes.length &&
         h('p.box.warning', `More than ${shardsForANode} shards for each node make the cluster slower.`),
@@ -34,7 +41,8 @@ export const split = shard => ({
   },
   async run() {
     const reply = await call('POST', `/v1/cluster/shards/${shard}/split?slots=${this.slots}`)
-    return `The split has begun. Shard ${reply.new_shard} gets ${slotCount(reply.slots)} slot${reply.slots === 1 ? '' : 's'}.`
+    return `The split has begun. Shard ${reply.new_shard} gets ` +
+      `${slotCount(reply.slots)} slot${reply.slots === 1 ? '' : 's'}.`
   },
 })
 
@@ -72,7 +80,8 @@ export const cancelDrain = node => ({
   title: `Use node ${node} again`,
   command: ['cluster', 'drain', node, '--cancel'],
   confirm: 'End the drain',
-  plan: async () => h('p', `Replicas and leaders will move to node ${node} until all nodes have about the same number.`),
+  plan: async () =>
+    h('p', `Replicas and leaders will move to node ${node} until all nodes have about the same number.`),
   async run() {
     await call('POST', nodePath(node) + '/drain', { cancel: true })
     return `Node ${node} gets replicas again.`
@@ -84,7 +93,10 @@ export const remove = node => ({
   command: ['cluster', 'remove', node],
   confirm: 'Remove the node',
   dangerous: true,
-  plan: async () => [await drain(node).plan(), h('p', `Then node ${node} leaves the cluster. It can join again only with an empty data directory.`)],
+  plan: async () => [
+    await drain(node).plan(),
+    h('p', `Then node ${node} leaves the cluster. It can join again only with an empty data directory.`),
+  ],
   async run(showProgress) {
     await drain(node).run()
     try {
@@ -97,7 +109,8 @@ export const remove = node => ({
   },
 })
 
-// untilEmpty asks for the plan itself, because a hidden tab gets no overview.
+// untilEmpty waits until a node has no replicas. It polls the plan instead of reading the overview,
+// because a hidden tab receives no overview.
 async function untilEmpty(node, showProgress) {
   for (let wasDraining = false; ;) {
     const plan = await askForPlan()
@@ -105,8 +118,12 @@ async function untilEmpty(node, showProgress) {
     if (replicas === 0) return
     if (wasDraining && !draining) throw new Error('Somebody has ended the drain')
     wasDraining = draining
-    const obstacles = plan.steps.length === 0 && plan.blocked || []
-    showProgress([`${counted(replicas, 'replica')} must still move.`, ...obstacles.map(sentence), 'If you close this tab, the node is drained but not removed.'].join(' '))
+    const obstacles = (plan.steps.length === 0 && plan.blocked) || []
+    showProgress([
+      `${counted(replicas, 'replica')} must still move.`,
+      ...obstacles.map(sentence),
+      'If you close this tab, the node is drained but not removed.',
+    ].join(' '))
     await pause()
   }
 }
@@ -129,15 +146,21 @@ export function backup() {
     title: 'Back up all keys',
     command: ['backup', file],
     confirm: 'Download the backup',
-    plan: async () => h('p', `The file gets ${counted(total('keys'), 'key')} (about ${size(total('bytes'))}), as they are at one moment. Clients go on reading and writing.`),
+    plan: async () => h('p',
+      `The file gets ${counted(total('keys'), 'key')} (about ${size(total('bytes'))}), as they are at one moment. ` +
+      'Clients go on reading and writing.'),
     async run() {
       Object.assign(document.createElement('a'), { href: '/v1/backup', download: file }).click()
-      return ['Your browser downloads the file. Afterwards check that it is complete: ', h('code', `kvorum backup verify ${file}`)]
+      return [
+        'Your browser downloads the file. Afterwards check that it is complete: ',
+        h('code', `kvorum backup verify ${file}`),
+      ]
     },
   }
 }
 
-// changeOf returns the change that does the same as the arguments of kvorum, if there is one.
+// changeOf returns the change that does the same as running kvorum with the given arguments, or
+// undefined if there is no such change.
 export function changeOf(command) {
   return [remove(command[2]), cancelDrain(command[2])].find(change => String(change.command) === String(command))
 }

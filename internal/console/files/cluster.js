@@ -10,7 +10,9 @@ import { isOld, overview, placementOf, total, withOverview } from './overview.js
 import { slotMapView } from './slotmap.js'
 import { table } from './widgets.js'
 
-const roles = { leader: 'leader', follower: 'follower', 'read-replica': 'read replica', 'not-ready': 'not ready', down: 'no answer' }
+const roles = {
+  leader: 'leader', follower: 'follower', 'read-replica': 'read replica', 'not-ready': 'not ready', down: 'no answer',
+}
 
 export const clusterView = () => withOverview(() => [
   h('h1', `Cluster ${overview.table.cluster}`),
@@ -33,12 +35,13 @@ function availabilityView() {
   const zone = overview.table.settings?.leader_zone
   const texts = [overview.survival, zone && `leaders shall be in zone ${zone}`].filter(Boolean)
   if (overview.serves_all_keys && !isOld() && overview.nodes.some(node => node.ready !== 'yes')) {
-    return h('p.box.good', h('strong', 'All keys are still served.'), ' Each shard has a leader and a majority. ', texts.map(sentence).join(' '))
+    return h('p.box.good', h('strong', 'All keys are still served.'),
+      ' Each shard has a leader and a majority. ', texts.map(sentence).join(' '))
   }
   return texts.length > 0 && h('p', texts.map(sentence).join(' '))
 }
 
-// zonesView has no headings if no node has a zone.
+// zonesView groups the nodes by zone. It shows no headings if no node has a zone.
 function zonesView() {
   const zones = [...new Set(overview.nodes.map(node => node.zone ?? ''))].sort()
   return h('div.zones', zones.map(zone => h('div.zone',
@@ -53,7 +56,8 @@ export function stateBadge(node) {
 
 function nodeView(node) {
   const { version } = placementOf(node.name)
-  const replicas = overview.shards.filter(shard => Object.hasOwn(shard.replicas, node.name)).map(({ shard, replicas }) => {
+  const shards = overview.shards.filter(shard => Object.hasOwn(shard.replicas, node.name))
+  const replicas = shards.map(({ shard, replicas }) => {
     const label = `shard ${shard}: ${roles[replicas[node.name]]}`
     return h('span.replica.' + replicas[node.name], { role: 'img', title: label, 'aria-label': label }, shard)
   })
@@ -68,13 +72,17 @@ function nodeView(node) {
 export function shardsView() {
   const rows = overview.shards.map(({ shard, leader, replicas }) => {
     const own = part => part.shard === shard
-    const all = overview.nodes.filter(node => !node.non_voting && Object.hasOwn(replicas, node.name)).map(node => replicas[node.name])
+    const all = overview.nodes.filter(node => !node.non_voting && Object.hasOwn(replicas, node.name))
+      .map(node => replicas[node.name])
     const up = all.filter(role => role !== 'down').length
     return [
-      shard, leader || h('span.badge.failure', 'none'), h(up < all.length ? 'span.badge.warning' : 'span', `${up} of ${all.length}`),
+      shard, leader || h('span.badge.failure', 'none'),
+      h(up < all.length ? 'span.badge.warning' : 'span', `${up} of ${all.length}`),
       number(total('keys', own)), size(total('bytes', own)), number(total('load', own)),
-      h('button', { type: 'button', 'aria-label': `Split shard ${shard}`, onclick: () => propose(split(shard)) }, 'Split…'),
+      h('button', { type: 'button', 'aria-label': `Split shard ${shard}`, onclick: () => propose(split(shard)) },
+        'Split…'),
     ]
   })
-  return h('section.card.shards', h('h2', 'Shards'), table(['Shard', 'Leader', 'Up', 'Keys', 'Data', 'Operations/s', ''], rows))
+  return h('section.card.shards', h('h2', 'Shards'),
+    table(['Shard', 'Leader', 'Up', 'Keys', 'Data', 'Operations/s', ''], rows))
 }

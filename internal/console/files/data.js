@@ -1,7 +1,9 @@
 // The view "Data": one page of the keys with a prefix, which a watch keeps up to date. The
 // address of the page names the prefix and the open key: #data?prefix=user:&key=user:ada.
 
-import { deletePrefix, isFinal, isUpToDate, mayRead, mayWrite, readablePrefixes, rowOf, subscribe, usageOf } from './api.js'
+import {
+  deletePrefix, isFinal, isUpToDate, mayRead, mayWrite, readablePrefixes, rowOf, subscribe, usageOf,
+} from './api.js'
 import { abridged, fromJSON, fromQuery, fromText, printable, toQuery, toText, toURL } from './bytes.js'
 import { closeDialog, propose } from './dialog.js'
 import { h, redraw } from './dom.js'
@@ -12,19 +14,19 @@ import { button, choice, errorBox, field, table } from './widgets.js'
 
 const shownChanges = 10
 const checkInterval = 5000 // ms
-const reloadPause = 300 // ms; many changes in this time cause one listing
+const reloadPause = 300 // ms; all changes within this time cause only one new listing
 
 const state = {
-  input: '', prefix: '', // as typed, and as bytes when it was submitted
-  layout: 'Tree', open: new Set(), // of folders
-  starts: [''], // of the pages up to the open one
+  input: '', prefix: '', // the prefix as it is being typed, and the submitted prefix as bytes
+  layout: 'Tree', open: new Set(), // open has the folders that are expanded
+  starts: [''], // the start key of each page, up to the page that is shown
   page: null, error: null,
-  loading: null, // the latest listing, until it has ended
+  loading: null, // the promise of the latest listing, while that listing runs
   follow: true, live: false, changes: [], stopWatch: null, reloadTimer: null,
   upToDate: true, checkTimer: null,
 }
 
-// followData loads the open page and keeps it up to date. It returns a function that ends this.
+// followData loads the open page and keeps it up to date. It returns a function that stops the updates.
 export function followData() {
   readAddress()
   if (!mayRead(state.prefix)) {
@@ -81,7 +83,7 @@ function start() {
   state.checkTimer = setInterval(checkNode, checkInterval)
   function ready() {
     state.live = true
-    loadSoon() // for what has changed before the watch began
+    loadSoon() // keys may have changed before the watch began
   }
   function interrupted() {
     if (state.live) addChange('This list may miss some changes: there were too many, or the connection broke.', '')
@@ -91,8 +93,8 @@ function start() {
   state.stopWatch = subscribe(`/v1/watch?from=now&prefix=${toURL(state.prefix)}`, handlers, interrupted)
 }
 
-// checkNode is needed because a watch is silent both when nothing changes, and when its node hangs
-// or is cut off.
+// checkNode asks whether the node is up to date. The watch cannot tell, because it is silent both
+// when nothing changes and when its node hangs or is cut off.
 async function checkNode() {
   state.upToDate = await isUpToDate(state.prefix, checkInterval)
   if (state.upToDate && state.error && !isFinal(state.error)) loadSoon()
@@ -106,7 +108,8 @@ function stop() {
 }
 
 async function load() {
-  const loading = state.loading = (state.layout === 'Tree' ? loadTree : loadList)(state.prefix, state.starts.at(-1), state.open)
+  const loadPage = state.layout === 'Tree' ? loadTree : loadList
+  const loading = state.loading = loadPage(state.prefix, state.starts.at(-1), state.open)
   const result = await loading.then(page => ({ page, error: null }), error => ({ page: null, error }))
   if (state.loading === loading) Object.assign(state, result, { loading: null })
   redraw()
@@ -136,16 +139,18 @@ function turnTo(starts) {
   return load()
 }
 
-const amount = ({ complete, keys, bytes }) => `${complete ? '' : 'more than '}${counted(keys, 'key')} with ${size(bytes)}`
+const amount = ({ complete, keys, bytes }) =>
+  `${complete ? '' : 'more than '}${counted(keys, 'key')} with ${size(bytes)}`
 
 function largestGroups(usage) {
   const name = prefix => h('a.key', { href: linkTo(prefix, openedKey()), onclick: closeDialog }, abridged(prefix))
   return table(['Prefix', 'Keys', 'Memory', 'Share'], usage.largest.map(group => [
-    name(fromJSON(group, 'prefix')), number(group.keys), size(group.bytes), h('progress', { value: group.bytes / usage.bytes }),
+    name(fromJSON(group, 'prefix')), number(group.keys), size(group.bytes),
+    h('progress', { value: group.bytes / usage.bytes }),
   ]))
 }
 
-// memoryUse is for the dialog. It changes nothing.
+// memoryUse has the form of a change (see dialog.js), but only shows which prefixes use the memory.
 export const memoryUse = prefix => ({
   title: 'What takes the memory',
   async plan() {
@@ -166,8 +171,12 @@ const deleteAll = prefix => ({
   async run() {
     const { deleted, complete, problem } = await deletePrefix(prefix)
     turnTo([''])
-    if (!complete) throw new Error(`Deleted at least ${counted(deleted, 'key')}, but not all. Repeat it for the rest: ${problem.detail}`)
-    return 'The keys are deleted.' // deleted does not count those of an attempt that the browser repeated
+    if (!complete) {
+      throw new Error(
+        `Deleted at least ${counted(deleted, 'key')}, but not all. Repeat it for the rest: ${problem.detail}`)
+    }
+    // No number is shown: if the browser repeated the request, deleted counts only the last attempt.
+    return 'The keys are deleted.'
   },
 })
 
@@ -176,16 +185,27 @@ export const dataView = () => [
   h('form.row', { onsubmit: () => find(state.input) },
     field('Keys that begin with', state, 'input', { type: 'search' }),
     h('button.primary', 'Find'),
-    readablePrefixes().some(prefix => mayWrite(fromText(prefix))) && button('New key', () => { openNewKey(state.input); updateAddress() }),
+    readablePrefixes().some(prefix => mayWrite(fromText(prefix))) && button('New key', () => {
+      openNewKey(state.input)
+      updateAddress()
+    }),
     state.page?.rows.length > 0 && button('Memory use…', () => propose(memoryUse(state.prefix))),
-    state.prefix !== '' && mayWrite(state.prefix) && state.page?.rows.length > 0 && button('Delete all found…', () => propose(deleteAll(state.prefix)))),
-  !mayRead('') && h('div.row', h('span.muted', 'You may read:'), readablePrefixes().map(prefix => button(prefix, () => find(prefix)))),
-  h('div.columns', keysView(), h('div', editorView(() => { updateAddress(); load() }), changesView())),
+    state.prefix !== '' && mayWrite(state.prefix) && state.page?.rows.length > 0 &&
+      button('Delete all found…', () => propose(deleteAll(state.prefix)))),
+  !mayRead('') && h('div.row', h('span.muted', 'You may read:'),
+    readablePrefixes().map(prefix => button(prefix, () => find(prefix)))),
+  h('div.columns', keysView(), h('div',
+    editorView(() => {
+      updateAddress()
+      load()
+    }),
+    changesView())),
 ]
 
 function keysView() {
   const { page, starts } = state
-  const turn = (text, possible, to) => h('button', { type: 'button', disabled: !possible, onclick: () => turnTo(to) }, text)
+  const turn = (text, possible, to) =>
+    h('button', { type: 'button', disabled: !possible, onclick: () => turnTo(to) }, text)
   function setLayout(layout) {
     state.layout = layout
     return turnTo([''])
@@ -197,14 +217,19 @@ function keysView() {
         turn('Next', page?.next && page.start === starts.at(-1), [...starts, page?.next])),
       choice('Layout', ['Tree', 'List'], state.layout, setLayout))),
     errorBox(state.error),
-    page?.rows.length > 0 ? table(['Key', 'Value', 'Size', 'Expires'], tableRows(page, 0)) : !state.error && h('p.muted', page ? 'No keys found.' : 'Loading…'))
+    page?.rows.length > 0
+      ? table(['Key', 'Value', 'Size', 'Expires'], tableRows(page, 0))
+      : !state.error && h('p.muted', page ? 'No keys found.' : 'Loading…'))
 }
 
 // pathView links to the folders above the prefix.
 function pathView() {
   return [...new Set(['', ...foldersOf(state.prefix), state.prefix])].map((prefix, i, all) => {
     const name = i === 0 ? 'Keys' : abridged(prefix.slice(all[i - 1].length))
-    return [i > 0 && ' › ', prefix !== state.prefix && mayRead(prefix) ? h('a', { href: linkTo(prefix, openedKey()) }, name) : name]
+    return [
+      i > 0 && ' › ',
+      prefix !== state.prefix && mayRead(prefix) ? h('a', { href: linkTo(prefix, openedKey()) }, name) : name,
+    ]
   })
 }
 
@@ -212,15 +237,23 @@ function tableRows(page, depth) {
   const indented = element => h('div.branch', Array.from({ length: depth }, () => h('span.indent')), element)
   const name = ({ key }) => abridged((depth > 0 && key.slice(page.prefix.length)) || key)
   const keyRow = row => [
-    indented(h('a.key', { href: linkTo(state.prefix, row.key), 'aria-current': row.key === openedKey() && 'true' }, name(row))),
+    indented(h('a.key',
+      { href: linkTo(state.prefix, row.key), 'aria-current': row.key === openedKey() && 'true' }, name(row))),
     h('span.preview', row.preview ?? h('em', 'binary')), size(row.bytes), timeLeft(row),
   ]
   const folderRows = row => [
-    [indented(h('button.key.folder', { type: 'button', 'aria-expanded': String(state.open.has(row.key)), onclick: () => toggleFolder(row.key) }, name(row))), '', '', ''],
+    [
+      indented(h('button.key.folder',
+        { type: 'button', 'aria-expanded': String(state.open.has(row.key)), onclick: () => toggleFolder(row.key) },
+        name(row))),
+      '', '', '',
+    ],
     ...row.page && state.open.has(row.key) ? tableRows(row.page, depth + 1) : [],
   ]
   const rows = page.rows.flatMap(row => row.isFolder ? folderRows(row) : [keyRow(row)])
-  if (depth > 0 && page.next) rows.push([indented(h('a', { href: linkTo(page.prefix, openedKey()) }, 'All keys of this folder…')), '', '', ''])
+  if (depth > 0 && page.next) {
+    rows.push([indented(h('a', { href: linkTo(page.prefix, openedKey()) }, 'All keys of this folder…')), '', '', ''])
+  }
   return rows
 }
 
@@ -235,10 +268,13 @@ function changesView() {
     start()
   }
   return h('section.card.changes',
-    h('div.heading', h('h2', 'Changes'), h('label', h('input', { type: 'checkbox', checked: state.follow, onchange: toggle }), ' Follow')),
+    h('div.heading', h('h2', 'Changes'),
+      h('label', h('input', { type: 'checkbox', checked: state.follow, onchange: toggle }), ' Follow')),
     !state.follow ? h('p.muted', 'Paused.')
       : !mayRead(state.prefix) ? h('p.muted', 'Choose keys that you may read.')
       : state.live && state.upToDate ? h('p.muted', 'Changes appear as they happen.')
       : h('p.box.warning', 'Not connected to all shards. The keys may be out of date.'),
-    h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, key && h('a.key', { href: linkTo(state.prefix, key) }, abridged(key))))))
+    h('ul', state.changes.map(({ at, kind, key }) => h('li',
+      h('span.muted', at.toLocaleTimeString()), ` ${kind} `,
+      key && h('a.key', { href: linkTo(state.prefix, key) }, abridged(key))))))
 }

@@ -6,13 +6,13 @@ import { button, command, errorBox } from './widgets.js'
 const element = document.querySelector('dialog')
 let open = null
 
-// propose opens the dialog. A change has:
+// propose opens the dialog. A change is an object with these fields:
 //   title
 //   command   the arguments of kvorum that do the same; optional
-//   plan      async; returns what will happen, or throws why it cannot
-//   confirm   the text of the button that starts it; without one there is nothing to start
-//   run       async; returns what has happened. It gets a function that shows progress
-//   dangerous true if it cannot be undone
+//   plan      async; returns a description of what will happen, or throws if the change is impossible
+//   confirm   the text of the button that starts the change; without it, the dialog has no such button
+//   run       async; returns a description of what has happened. Its argument is a function that shows progress
+//   dangerous true if the change cannot be undone
 export async function propose(change) {
   const dialog = { change, stage: 'planning', content: h('p', 'Planning…'), error: null }
   show(dialog)
@@ -47,7 +47,7 @@ async function run(dialog) {
   showProgress('Working…')
   focus('dialog .actions button')
   await advance(dialog, async () => h('p.box.good', await dialog.change.run(showProgress)), 'ended')
-  if (dialog.error) show(dialog) // the user may have closed it, and would believe in success
+  if (dialog.error) show(dialog) // the user may have closed the dialog, and would otherwise assume success
 }
 
 mount(element, () => {

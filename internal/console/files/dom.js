@@ -2,7 +2,7 @@
 // selection and scroll position survive updates.
 
 // h describes an element, such as h('a.button', {href: '#'}, 'text'). Attributes are optional.
-// Children that are false, null or undefined keep their place, but show nothing.
+// Children that are false, null or undefined keep their position among the children, but show nothing.
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split('.')
   const hasAttributes = children[0]?.constructor === Object && !children[0].tag
@@ -10,7 +10,7 @@ export function h(selector, ...children) {
   return { tag, attributes, children: children.flat(Infinity) }
 }
 
-const views = new Map() // by the element that they fill
+const views = new Map() // maps an element to the view that fills it
 const drawnAttributes = new WeakMap()
 let scheduled = false
 
@@ -48,14 +48,16 @@ function updateText(old, child) {
   return old
 }
 
-const createElement = tag => ['svg', 'path'].includes(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag)
+const createElement = tag => ['svg', 'path'].includes(tag)
+  ? document.createElementNS('http://www.w3.org/2000/svg', tag)
+  : document.createElement(tag)
 
 function updateElement(old, { tag, attributes, children }) {
   const element = old?.localName === tag ? old : createElement(tag)
   const before = drawnAttributes.get(element) ?? {}
   updateChildren(element, children) // first, because the value of a select needs its options
   for (const name in { ...before, ...attributes }) {
-    // The user changes these two, so they are compared with the element.
+    // The user can change these two properties, so compare with the element and not with what was last drawn.
     if (name === 'value' || name === 'checked') {
       if (element[name] !== attributes[name]) element[name] = attributes[name] ?? ''
     } else if (before[name] !== attributes[name]) {
@@ -80,7 +82,7 @@ async function handle(event, handler) {
   redraw()
 }
 
-// focus moves the keyboard to an element that may not have been drawn yet.
+// focus moves the keyboard focus to an element that may not have been drawn yet.
 export function focus(selector) {
   redrawNow()
   document.querySelector(selector)?.focus()

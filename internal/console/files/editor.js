@@ -8,7 +8,7 @@ import { focus, h, redraw } from './dom.js'
 import { duration, number, parseDuration, size } from './format.js'
 import { button, choice, errorBox, field } from './widgets.js'
 
-const shownLines = 2000 // a text field with many more blocks the page for seconds
+const shownLines = 2000 // a text field with many more lines blocks the page for seconds
 
 const formats = {
   Text: { show: showText, read: fromText },
@@ -34,10 +34,10 @@ let editor = null
 
 function newEditor(fields) {
   return {
-    row: null, // as it was read or saved; null for a new key
-    name: '', // of a new key
-    // text shows value in format. value stays as it is until text is edited, so that showing
-    // indented JSON changes no byte.
+    row: null, // the row as it was last read or saved; null for a new key
+    name: '', // the name of a new key
+    // The field text shows the field value in the chosen format. value stays as it is until the user
+    // edits text, so that merely viewing indented JSON changes no byte.
     value: '', format: 'Text', text: '', edited: false,
     partial: false, // text has only the first lines, and cannot be edited
     unsaved: false, ttl: '', newestRevision: 0, busy: false, error: null, result: '', ...fields,
@@ -75,7 +75,7 @@ const mayDiscard = () => !editor?.unsaved || confirm('Discard your changes to th
 
 export const openedKey = () => editor?.key
 
-// openKey closes the editor if there is no key.
+// openKey shows a key in the editor. Without a key, it closes the editor.
 export function openKey(key) {
   if (!mayDiscard()) return
   if (key) load(key)
@@ -99,7 +99,7 @@ export function openNewKey(prefix) {
   focus('.editor input')
 }
 
-// noteChange takes an event of the watch.
+// noteChange records the revision of a watch event, so that the editor can warn if its key has changed.
 export function noteChange({ key, revision }) {
   if (editor?.key === key) editor.newestRevision = Math.max(editor.newestRevision, revision)
 }
@@ -122,7 +122,7 @@ async function expiryOf({ ttl, row }) {
   if (/^\d{4}-/.test(text)) return { expires_at: text }
   if (text !== '') return { ttl_ms: parseDuration(text) }
   if (!row?.expires) return { expires_at: row?.deadline }
-  // It is read again, because the page's clock stands still while the computer sleeps.
+  // The remaining time is read from the node again, because the page's clock stands still while the computer sleeps.
   const expires = (await get(row.key))?.expires ?? row.expires
   return { ttl_ms: Math.max(1, Math.ceil(expires - performance.now())) }
 }
@@ -133,7 +133,9 @@ async function save(e) {
   const expiry = await expiryOf(e)
   const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ...expiry })
   const expires = expiry.ttl_ms && performance.now() + expiry.ttl_ms
-  Object.assign(e, { key, ttl: '', unsaved: false, row: { key, value, revision, expires, deadline: expiry.expires_at } })
+  Object.assign(e, {
+    key, ttl: '', unsaved: false, row: { key, value, revision, expires, deadline: expiry.expires_at },
+  })
   return `Saved as revision ${revision}.`
 }
 
@@ -157,14 +159,23 @@ export function editorView(onChange) {
   if (e.key && !mayRead(e.key)) return errorBox(new Error(`you may not read the key ${printable(e.key)}`))
   const writable = !e.key || mayWrite(e.key)
   return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e)).then(onChange) },
-    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { openKey(); onChange() })),
+    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => {
+      openKey()
+      onChange()
+    })),
     (e.row || !e.key) && h('div', valueView(e, writable), writable && h('div.row',
-      field('Expires in or at', e, 'ttl', { readonly: e.busy, placeholder: e.row?.expires || e.row?.deadline ? 'as before; 30s, 7d, never' : 'never; 7d, 2030-01-31T18:00:00Z' }),
+      field('Expires in or at', e, 'ttl', {
+        readonly: e.busy,
+        placeholder: e.row?.expires || e.row?.deadline
+          ? 'as before; 30s, 7d, never'
+          : 'never; 7d, 2030-01-31T18:00:00Z',
+      }),
       h('button.primary', e.busy ? 'Saving…' : 'Save'),
       e.row && button('Delete…', () => propose(deleteKey(e, onChange))))),
     errorBox(e.error),
     !e.busy && e.newestRevision > e.row?.revision
-      ? h('div.box.warning', h('p', 'This key was changed or deleted after you opened it.'), button('Discard this and load it again', () => load(e.key)))
+      ? h('div.box.warning', h('p', 'This key was changed or deleted after you opened it.'),
+        button('Discard this and load it again', () => load(e.key)))
       : e.result && h('p.box.good', { role: 'status' }, e.result))
 }
 
@@ -175,10 +186,12 @@ function valueView(e, writable) {
       : field('Key', e, 'name', { required: true }),
     choice('Format', Object.keys(formats), e.format, format => attempt(e, () => showAs(e, format))),
     h('textarea', {
-      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off', readonly: !writable || e.busy || e.partial, value: e.text,
+      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off',
+      readonly: !writable || e.busy || e.partial, value: e.text,
       oninput: event => Object.assign(e, { text: event.target.value, edited: true, unsaved: true, result: '' }),
     }),
     e.partial && h('p.muted', `These are the first ${number(shownLines)} lines. `,
-      button(writable ? 'Show all to edit (slow)' : 'Show all (slow)', () => attempt(e, () => showAs(e, e.format, Infinity)))),
+      button(writable ? 'Show all to edit (slow)' : 'Show all (slow)',
+        () => attempt(e, () => showAs(e, e.format, Infinity)))),
   ]
 }

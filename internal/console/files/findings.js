@@ -10,9 +10,12 @@ import { button, command } from './widgets.js'
 
 export function findingsView() {
   const findings = (overview.findings ?? []).filter(finding => finding.severity !== 'progress')
-  if (findings.length === 0) return h('section', h('p.box.good', 'The cluster is healthy. All nodes are ready, and each shard has a leader.'))
+  if (findings.length === 0) {
+    return h('section', h('p.box.good', 'The cluster is healthy. All nodes are ready, and each shard has a leader.'))
+  }
   return h('section', { 'aria-label': 'What is wrong' }, findings.map(finding => h('div.box.' + finding.severity,
-    h('p', h('strong', finding.severity === 'failure' ? 'Failure' : 'Warning'), ` for at least ${duration(finding.seconds)}`),
+    h('p', h('strong', finding.severity === 'failure' ? 'Failure' : 'Warning'),
+      ` for at least ${duration(finding.seconds)}`),
     h('p', sentence(finding.text)),
     finding.remedies?.map(remedyView))))
 }
@@ -29,7 +32,8 @@ export function jobsView() {
   const { steps, bytes, copies = [] } = overview.plan
   const jobs = (overview.table.splits ?? []).map(split => split.state === 'planned'
     ? job(`Shard ${split.shard} splits`, 1, 3, `The nodes prepare shard ${split.new_shard}.`)
-    : job(`Shard ${split.shard} splits`, 2, 3, `Shard ${split.new_shard} has its slots. Each of its replicas must still write a snapshot.`))
+    : job(`Shard ${split.shard} splits`, 2, 3,
+      `Shard ${split.new_shard} has its slots. Each of its replicas must still write a snapshot.`))
   if (steps.length > 0) {
     jobs.push(job('Replicas and leaders move', mostSteps - steps.length, mostSteps,
       `${counted(steps.length, 'step')} and ${size(bytes)} left. Next: ${steps[0].step}.`))
@@ -38,14 +42,18 @@ export function jobsView() {
   return jobs.length > 0 && h('section.card', h('h2', 'Jobs'), jobs)
 }
 
-// copyJob has no bar after the snapshot: the log grows while it is sent.
+// copyJob shows a progress bar only for the snapshot. The log has no fixed size: it grows while it is sent.
 function copyJob({ shard, node, snapshot_sent_bytes: sent = 0, snapshot_bytes: all, entries_behind: behind }) {
   const title = `Shard ${shard} is being copied to node ${node}`
   if (all) return job(title, sent, all, `${size(sent)} of ${size(all)} of the snapshot sent.`)
-  const text = behind === undefined ? 'The new replica does not answer.' : `${number(behind)} log ${behind === 1 ? 'entry' : 'entries'} behind.`
+  const text = behind === undefined
+    ? 'The new replica does not answer.'
+    : `${number(behind)} log ${behind === 1 ? 'entry' : 'entries'} behind.`
   return h('div.job', h('strong', title), h('p.muted', text))
 }
 
 function job(title, done, all, text) {
-  return h('div.job', h('strong', title), h('progress', { max: all, value: done, 'aria-label': title }), h('p.muted', text))
+  return h('div.job', h('strong', title),
+    h('progress', { max: all, value: done, 'aria-label': title }),
+    h('p.muted', text))
 }

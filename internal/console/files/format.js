@@ -17,7 +17,7 @@ export function latency(microseconds) {
 
 const secondsOf = { d: 86400, h: 3600, min: 60, m: 60, s: 1, ms: 0.001 }
 
-// duration rounds down.
+// duration formats a time in a single unit, rounded down.
 export function duration(seconds) {
   const unit = ['d', 'h', 'min'].find(unit => seconds >= 2 * secondsOf[unit]) ?? 's'
   return `${Math.max(0, Math.floor(seconds / secondsOf[unit]))} ${unit}`
@@ -27,7 +27,9 @@ export function duration(seconds) {
 export function parseDuration(text) {
   const part = /(\d+(?:\.\d+)?) ?(d|h|min|ms|m|s)/g
   const sum = [...text.matchAll(part)].reduce((sum, [, amount, unit]) => sum + amount * (secondsOf[unit] * 1000), 0)
-  if (sum === 0 || text.replace(part, '').trim() !== '') throw new Error(`"${text}" is not a time: write it as 30s, 5m, 12h or 7d`)
+  if (sum === 0 || text.replace(part, '').trim() !== '') {
+    throw new Error(`"${text}" is not a time: write it as 30s, 5m, 12h or 7d`)
+  }
   return Math.ceil(sum)
 }
 

@@ -8,7 +8,8 @@ export const sampleInterval = 2000 // ms
 export const servers = new Map()
 export let historyEnd = 0
 
-// noteHistory keeps older samples: they show what a node did before it stopped or restarted.
+// noteHistory adds the received samples. It also keeps the earlier samples, up to maxAge, because
+// they show what a node did before it stopped or restarted.
 export function noteHistory(received = {}, now = Date.now()) {
   historyEnd = now
   for (const [name, samples] of Object.entries(received)) {

@@ -12,7 +12,10 @@ import { button, errorBox, field } from './widgets.js'
 const isAdmin = () => user.permissions.admin
 const pages = [
   { hash: '#cluster', title: 'Cluster', allowed: isAdmin, view: clusterView, follow: followOverview },
-  { hash: '#data', title: 'Data', allowed: () => readablePrefixes().length > 0, view: dataView, follow: followData, openLink: openDataLink },
+  {
+    hash: '#data', title: 'Data', allowed: () => readablePrefixes().length > 0,
+    view: dataView, follow: followData, openLink: openDataLink,
+  },
   { hash: '#operations', title: 'Operations', allowed: isAdmin, view: operationsView, follow: followOverview },
   { hash: '#sign-in', title: 'Sign in', allowed: () => user.has_tokens && !user.name, view: signInView },
 ]
@@ -25,7 +28,7 @@ function openPage() {
   const wanted = user.expired ? '#sign-in' : wantedHash()
   state.page = allowed.find(page => page.hash === wanted) ?? allowed[0]
   state.stopFollowing?.()
-  // Browsers allow six connections to a host, so hidden tabs close theirs.
+  // Browsers allow only six connections to a host, so a hidden tab closes its streams.
   state.stopFollowing = document.hidden ? null : state.page?.follow?.()
   document.title = [state.page?.title, 'kvorum'].filter(Boolean).join(' · ')
   redraw()
@@ -38,7 +41,9 @@ async function attempt(action) {
 }
 
 function signInView() {
-  if (!isSecureContext) return h('p.box.failure', 'Open this page with https://. Over plain HTTP, others could read your token.')
+  if (!isSecureContext) {
+    return h('p.box.failure', 'Open this page with https://. Over plain HTTP, others could read your token.')
+  }
   function submit() {
     const token = state.token.trim()
     state.token = ''
@@ -46,8 +51,11 @@ function signInView() {
   }
   return h('form.card.narrow', { onsubmit: submit },
     h('h1', 'Sign in'),
-    user.expired && h('p.box.warning', 'Your sign-in has ended, or this node cannot check it because it is cut off from the majority. Sign in again to continue.'),
-    field('Token', state, 'token', { type: 'password', required: true, autofocus: true, autocomplete: 'current-password' }),
+    user.expired && h('p.box.warning',
+      'Your sign-in has ended, or this node cannot check it because it is cut off from the majority. ' +
+      'Sign in again to continue.'),
+    field('Token', state, 'token',
+      { type: 'password', required: true, autofocus: true, autocomplete: 'current-password' }),
     h('p', h('button.primary', 'Sign in with this token')),
     h('p.muted', 'You see what the token allows. To get one that allows everything:'),
     h('p', h('code', 'kvorum token create NAME --admin --secret-file FILE')),
@@ -86,6 +94,6 @@ userEvents.addEventListener('change', () => {
   closeDialog()
   openPage()
 })
-setInterval(redraw, 1000) // times to live count down
-setInterval(() => user.expired && loadUser().catch(() => {}), 5000) // the majority may be back
+setInterval(redraw, 1000) // so that the times until keys expire count down
+setInterval(() => user.expired && loadUser().catch(() => {}), 5000) // the node may reach a majority again
 attempt(loadUser)

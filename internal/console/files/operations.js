@@ -16,12 +16,14 @@ export const operationsView = () => withOverview(() => [
     shardsView(),
     h('section.card', h('h2', 'Nodes'),
       table(['Node', 'State', 'Replicas', ''], overview.nodes.map(nodeRow)),
-      h('p.muted', 'A drain moves all replicas of a node to other nodes. To add a node, start kvorum with the same configuration on another machine.'))),
+      h('p.muted', 'A drain moves all replicas of a node to other nodes. ' +
+        'To add a node, start kvorum with the same configuration on another machine.'))),
   jobsView(),
 ])
 
 function nodeRow(node) {
-  const offer = (text, change) => h('button', { type: 'button', 'aria-label': change.title, onclick: () => propose(change) }, text)
+  const offer = (text, change) =>
+    h('button', { type: 'button', 'aria-label': change.title, onclick: () => propose(change) }, text)
   return [node.name, stateBadge(node), node.replicas, [
     placementOf(node.name).draining ? offer('Use again…', cancelDrain(node.name)) : offer('Drain…', drain(node.name)),
     ' ', offer('Remove…', remove(node.name)),

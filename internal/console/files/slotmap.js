@@ -7,7 +7,7 @@ import { overview, ownersOf } from './overview.js'
 import { choice } from './widgets.js'
 
 const columns = 16
-const levels = 5 // of colour, besides that for zero
+const levels = 5 // the number of colour levels, not counting the level for zero
 const measures = {
   'By bytes': { field: 'bytes', format: size },
   'By load': { field: 'load', format: load => `${number(load)}/s` },
@@ -28,12 +28,15 @@ export function slotMapView() {
   const most = Math.max(...values)
   const selected = state.selected ?? values.indexOf(most)
   const select = slot => () => { state.selected = slot }
-  const cell = (value, slot) => h(`span.level${value && Math.ceil(levels * value / most)}${slot === selected ? '.selected' : ''}`,
+  const cell = (value, slot) => h(
+    `span.level${value && Math.ceil(levels * value / most)}${slot === selected ? '.selected' : ''}`,
     { onpointermove: select(slot), onclick: select(slot) }, label(ownersOf(slot)))
   return h('section.card',
     h('div.heading', h('h2', 'Slots'),
-      choice('Colour', Object.keys(measures), state.measure, measure => Object.assign(state, { measure, selected: null }))),
-    h('p.muted', 'The last byte of a key is its slot. The number is the shard that has the slot; + means that several have a part.'),
+      choice('Colour', Object.keys(measures), state.measure,
+        measure => Object.assign(state, { measure, selected: null }))),
+    h('p.muted', 'The last byte of a key is its slot. ' +
+      'The number is the shard that has the slot; + means that several have a part.'),
     h('div.slots', {
       tabindex: 0, role: 'application', 'aria-label': 'Slots. The arrow keys select one.', 'aria-describedby': 'slot',
       onkeydown: event => move(event, state.selected ?? selected),
@@ -53,5 +56,6 @@ function describe(slot) {
   const [keys, bytes, load] = ['keys', 'bytes', 'load'].map(field => bySlot(field)[slot])
   const shards = ownersOf(slot).map(owner => owner.shard)
   const owners = `${shards.length > 1 ? 'shards' : 'shard'} ${shards.join(', ')}`
-  return `Slot ${slot} (keys that end with ${printable(String.fromCharCode(slot))}), ${owners}: ${counted(keys, 'key')}, ${size(bytes)}, ${number(load)} operations/s`
+  return `Slot ${slot} (keys that end with ${printable(String.fromCharCode(slot))}), ${owners}: ` +
+    `${counted(keys, 'key')}, ${size(bytes)}, ${number(load)} operations/s`
 }

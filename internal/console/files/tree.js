@@ -9,14 +9,14 @@ const previewLength = 120 // bytes
 // foldersOf lists the folders that contain a key, the outermost first.
 export const foldersOf = key => [...key.matchAll(/[:/]/g)].map(match => key.slice(0, match.index + 1))
 
-// folderOf returns the folder of a key that is directly below prefix, if there is one.
+// folderOf returns the folder directly below prefix that contains the key, or undefined if there is none.
 const folderOf = (key, prefix) => foldersOf(key).find(folder => folder.length > prefix.length)
 
 function summary({ value, ...row }) {
   return { ...row, bytes: value.length, preview: toText(beginning(value, previewLength)) }
 }
 
-// A page has the rows from start on. next is the start of the page after it, if there is one.
+// A page has the rows that begin at the key start. next is the start of the following page, if there is one.
 const pageOf = (prefix, start, rows) => ({ prefix, start, rows: rows.slice(0, pageSize), next: rows[pageSize]?.key })
 
 // loadList returns a page without folders.
@@ -33,8 +33,10 @@ export async function loadTree(prefix, start, open) {
   return page
 }
 
-// listLevel returns more than a page of rows, or all. A listing has only one delimiter. Keys with
-// the other one become folders here, and the next listing skips the rest of such a folder.
+// listLevel returns the rows directly below prefix: more than pageSize rows, or all that there are.
+// A listing accepts only one delimiter, but folders can end with ":" or "/". So listLevel itself
+// groups the keys with the other delimiter into folders, and its next listing skips the remaining
+// keys of such a folder.
 async function listLevel(prefix, start) {
   const rows = new Map()
   let delimiter = prefix.endsWith('/') ? '/' : ':'

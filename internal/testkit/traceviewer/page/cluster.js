@@ -1,4 +1,4 @@
-// The picture of the cluster at the present moment.
+// The picture of the cluster at the current moment of the playback.
 
 const nodeBox = {width: 104, height: 40};
 
@@ -18,7 +18,9 @@ const between = (a, b, part) => ({x: a.x + (b.x - a.x) * part, y: a.y + (b.y - a
 
 // edges returns the ends of a line between the borders of two boxes.
 function edges(a, b) {
-  const inside = Math.min((nodeBox.width / 2 + 4) / Math.abs(b.x - a.x), (nodeBox.height / 2 + 4) / Math.abs(b.y - a.y));
+  const inside = Math.min(
+    (nodeBox.width / 2 + 4) / Math.abs(b.x - a.x),
+    (nodeBox.height / 2 + 4) / Math.abs(b.y - a.y));
   return [between(a, b, inside), between(b, a, inside)];
 }
 
@@ -32,28 +34,38 @@ function stateOf(node, present, player) {
   if (own('paused').length) return ['paused', leads.length ? 'paused leader' : 'paused'];
   if (!leads.length) return ['up', 'running'];
   if (!showsManyShards(player)) return ['leader', leads[0].term ? `leader, term ${leads[0].term}` : 'leader'];
-  return ['leader', leads.length > 2 ? `leads ${leads.length} shards` : `leads shard ${leads.map(p => p.shard).sort((a, b) => a - b)}`];
+  return ['leader', leads.length > 2
+    ? `leads ${leads.length} shards`
+    : `leads shard ${leads.map(p => p.shard).sort((a, b) => a - b)}`];
 }
 
 function nodePicture(name, {x, y}, [kind, text], marked) {
   return svg('g', {},
-    svg('rect', {class: `box ${kind}`, x: x - nodeBox.width / 2, y: y - nodeBox.height / 2, ...nodeBox, rx: text ? 8 : 20, 'stroke-width': marked ? 3 : 1}),
+    svg('rect', {
+      class: `box ${kind}`, x: x - nodeBox.width / 2, y: y - nodeBox.height / 2, ...nodeBox, rx: text ? 8 : 20,
+      'stroke-width': marked ? 3 : 1,
+    }),
     svg('text', {class: 'name', x, y: y + (text ? -3 : 4)}, name), ' ', svg('text', {x, y: y + 12}, text));
 }
 
-// links returns each pair of places once, with the directions that are cut.
+// links returns each pair of boxes (nodes or clients) once, with the directions in which their link is cut.
 function links(names, present) {
   const isCut = (from, to) => present.some(p => p.state === 'cut' && p.node === from && p.peer === to);
   return names.flatMap((a, i) => names.slice(i + 1).map(b => {
-    const there = isCut(a, b), back = isCut(b, a);
+    const there = isCut(a, b);
+    const back = isCut(b, a);
     return {a, b, cut: there && back ? `${a} ↔ ${b}` : there ? `${a} → ${b}` : back && `${b} → ${a}`};
   }));
 }
 
 function linkPicture({a, b, cut}, places) {
-  const [start, end] = edges(places[a], places[b]), d = `M${start.x} ${start.y}L${end.x} ${end.y}`;
+  const [start, end] = edges(places[a], places[b]);
+  const d = `M${start.x} ${start.y}L${end.x} ${end.y}`;
   if (!cut) return a !== 'clients' && svg('path', {class: 'grid', d});
-  return [svg('path', {class: 'stroke cut', d}), svg('path', {class: 'stroke wide down', d: cross(between(start, end, 0.4), 5)})];
+  return [
+    svg('path', {class: 'stroke cut', d}),
+    svg('path', {class: 'stroke wide down', d: cross(between(start, end, 0.4), 5)}),
+  ];
 }
 
 function traffic({shown, now, event, steps}, places) {
@@ -75,9 +87,11 @@ function traffic({shown, now, event, steps}, places) {
 function drawCluster(player) {
   const {shown, now, event} = player;
   const height = Math.max(218, 68 * run.nodes.length);
-  const places = placesInRing(byId('cluster').clientWidth, height), names = Object.keys(places);
+  const places = placesInRing(byId('cluster').clientWidth, height);
+  const names = Object.keys(places);
   const present = shown.periods.filter(period => period.from <= now && now < period.to);
-  const state = name => stateOf(name, present, player), all = links(names, present);
+  const state = name => stateOf(name, present, player);
+  const all = links(names, present);
   fill(byId('cluster'), {height, 'aria-label': run.nodes.map(name => `${name} ${state(name)[1]}`).join('; ')}, []);
   replace('cluster', all.map(link => linkPicture(link, places)), traffic(player, places),
     names.map(name => nodePicture(name, places[name], state(name), event?.at === now && event.from === name)));

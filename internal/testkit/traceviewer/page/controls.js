@@ -1,4 +1,4 @@
-// Buttons, keys and the pointer.
+// Connects the buttons, the keyboard and the pointer to the player.
 
 function connectButtons(player) {
   const actions = {
@@ -13,13 +13,17 @@ function connectButtons(player) {
     heartbeats: event => player.filter({heartbeats: event.target.checked}),
   };
   for (const [id, action] of Object.entries(actions)) byId(id).addEventListener('click', action);
-  replace('shard', html('option', {value: allShards}, 'All shards'), run.shards.map(value => html('option', {value}, `Shard ${value}`)));
+  replace('shard', html('option', {value: allShards}, 'All shards'),
+    run.shards.map(value => html('option', {value}, `Shard ${value}`)));
   byId('shard').hidden = run.shards.length < 2;
   byId('shard').onchange = event => player.filter({shard: Number(event.target.value)});
 }
 
 function connectKeys(player) {
-  const buttons = {' ': 'play', ArrowLeft: 'back', ArrowRight: 'forward', '+': 'closer', '=': 'closer', '-': 'wider', v: 'failure', V: 'failure'};
+  const buttons = {
+    ' ': 'play', ArrowLeft: 'back', ArrowRight: 'forward',
+    '+': 'closer', '=': 'closer', '-': 'wider', v: 'failure', V: 'failure',
+  };
   document.addEventListener('keydown', event => {
     const {key, target} = event;
     const ofBrowser = event.ctrlKey || event.metaKey || event.altKey;
@@ -40,7 +44,7 @@ function connectPointer(player, id, scaleNow) {
   picture.onpointerdown = event => {
     if (event.target.closest('.mark')) return;
     picture.setPointerCapture(event.pointerId);
-    if (event.pointerType === 'mouse') seek(event); // a finger may only want to scroll
+    if (event.pointerType === 'mouse') seek(event); // a touch may be the start of scrolling
   };
   picture.onpointermove = picture.onpointerup = event => {
     if (picture.hasPointerCapture(event.pointerId)) seek(event);

@@ -1,17 +1,17 @@
-// The present moment, the visible part of the time axis, and all ways to change them.
+// The current moment, the visible part of the time axis, and all ways to change them.
 
 const shortestSpan = 1e6;
-const millisecondsToCross = 8000; // to play the visible part, so the zoom also sets the speed
+const millisecondsToCross = 8000; // the time to play the visible part, so zooming also changes the speed
 
 class Player {
   now = 0;
-  position = -1; // of the present event; several events can have the same time
+  position = -1; // the index of the current event; several events can have the same time
   from = 0;
   span = run.end;
   story = null;
   shard = allShards;
   heartbeats = false;
-  frame = 0; // the requested animation frame; 0: stopped
+  frame = 0; // the id of the requested animation frame, or 0 if the playback is stopped
 
   constructor(draw) { this.draw = () => draw(this); }
 
@@ -24,7 +24,8 @@ class Player {
     this.moveTo(this.now);
   }
 
-  // open shows the evidence of a story, and stops at its violation.
+  // open shows a story, which is a failure with the steps that led to it. It zooms to the evidence,
+  // and stops at the violation.
   open(story) {
     const first = story.steps.find(step => step.role === 'evidence') ?? story.steps[0];
     const isProved = story.steps.filter(step => step.role === 'evidence').length > 1;
@@ -74,7 +75,7 @@ class Player {
     else this.play(this.now < run.end ? this.now : 0);
   }
 
-  // animate calls next for each frame, with the milliseconds since the last one, until it stops.
+  // animate calls next for each frame, with the milliseconds since the previous frame, until the playback stops.
   animate(next) {
     cancelAnimationFrame(this.frame);
     let last = performance.now();
@@ -97,11 +98,12 @@ class Player {
     });
   }
 
-  // playSteps shows each step for two seconds: steps may be seconds or microseconds apart.
+  // playSteps shows each step for two seconds, because in the run the steps may be seconds or microseconds apart.
   playSteps() {
     let total = 0;
     this.animate(passed => {
-      const i = Math.floor((total += passed) / 2000), step = this.steps[i];
+      const i = Math.floor((total += passed) / 2000);
+      const step = this.steps[i];
       if (i >= this.steps.length - 1) this.open(this.story);
       else if (step !== this.event || total === passed) this.moveTo(step.at, this.shown.events.indexOf(step));
     });

@@ -32,7 +32,8 @@ function eventsOfOperation({at, until, shard, node, kind, request, reply}) {
   return reply ? [call, {at: until, kind, shard, text: reply, from: node, to: 'clients'}] : [call];
 }
 
-// select returns the part of the run that is shown. A marked step replaces its plain event.
+// select returns the part of the run that is shown. If an event is also a numbered step of the
+// story, the step replaces the event.
 function select(shard, heartbeats, steps) {
   const ofShard = x => shard === allShards || x.shard === allShards || x.shard === shard;
   const periods = run.periods.filter(ofShard);

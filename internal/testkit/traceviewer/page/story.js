@@ -31,6 +31,7 @@ function drawStory(player) {
   byId('guess').hidden = !story.steps.some(step => step.role === 'circumstance');
   replace('steps', story.steps.map(step => row({class: step.role, onclick: () => player.goTo(step)},
     html('b', {class: 'number'}, `${step.number}`),
-    html('span', {}, html('time', {}, `${seconds(step.at)} · ${step.role}`), `${step.text}.`, step.note && html('em', {}, step.note)))));
+    html('span', {}, html('time', {}, `${seconds(step.at)} · ${step.role}`), `${step.text}.`,
+      step.note && html('em', {}, step.note)))));
   markCurrent('chapters', run.stories.indexOf(story));
 }
