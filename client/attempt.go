@@ -31,7 +31,7 @@ type request struct {
 	// repeatable means that the request may be sent again even if an earlier attempt took effect.
 	repeatable bool
 	needsBody  bool // a write whose result is in the body of the reply, such as the sum of an increment
-	// a long stream: once the reply has begun, failover does not cancel it, but
+	// longReply marks a long stream. Once its reply has begun, failover does not cancel it, but
 	// Config.AttemptTimeout still applies
 	longReply bool
 	localView bool // a partitioned node would answer this request with outdated data instead of an error

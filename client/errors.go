@@ -11,7 +11,7 @@ import (
 )
 
 // Sentinels for errors.Is. ErrNotApplied and ErrUnknownOutcome match by outcome, the others by the
-// server's problem code.
+// problem code, the HTTP status or the cause of the error.
 var (
 	ErrNotFound            = errors.New("not found")
 	ErrPreconditionFailed  = errors.New("precondition failed")
@@ -33,7 +33,8 @@ var (
 // ErrClosed matches the error of a call to an embedded node that was closed.
 var ErrClosed = errors.New("the node is closed")
 
-// Error is the error of every method of Client.
+// Error is the error of every method of Client. Only Backup and PartialBackup may instead return
+// the error of the caller's own function.
 type Error struct {
 	Operation string        // put, get, ...
 	Key       string        // the key, if the operation has one

@@ -16,12 +16,13 @@ const probeStagger = 250 * time.Millisecond
 // prober finds out which endpoints are working. At most one probe runs for each endpoint, and all
 // calls share its result.
 type prober struct {
-	// sends one probe and returns the HTTP status, or 0 without a reply; it must have its own
-	// timeout
+	// ask sends one probe and returns the HTTP status, or 0 without a reply. It must have its own
+	// timeout.
 	ask func(*url.URL) (status int)
 
 	mu sync.Mutex // guards the fields below and the results of probes
-	// for each host:port, the time of the last reply that showed the endpoint to be working
+	// replied holds, for each host:port, the time of the last reply that showed the endpoint to be
+	// working.
 	replied map[string]time.Time
 	running map[string]*probe // by host:port
 	news    chan struct{}     // closed and replaced when a probe ends

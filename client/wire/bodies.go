@@ -142,9 +142,10 @@ type Table struct {
 	Version      uint64 `json:"version"`
 	SlotFunction string `json:"slot_function"` // as chosen when the cluster was created: last-byte or hash
 	ShardCount   uint32 `json:"shard_count"`   // the number of shards when the cluster was created
-	// the owning shard of each of the 256 slots; for a divided slot, the owner of bucket 0
+	// Slots holds the owning shard of each of the 256 slots. For a divided slot, it holds the owner
+	// of bucket 0.
 	Slots []Shard `json:"slots"`
-	// the owners of the buckets of slots that are divided among several shards
+	// Divisions lists the owners of the buckets of slots that are divided among several shards.
 	Divisions []Division         `json:"divisions,omitempty"`
 	Shards    map[Shard][]Member `json:"shards"` // the voters of each shard
 	// ReadReplicas lists, for each shard, the read replicas that have caught up. They do not vote.
@@ -179,7 +180,7 @@ type NodeReport struct {
 	// Has maps each shard to the Raft id of the node's replica of it. Unlike Replicas, it includes
 	// replicas that are not open yet.
 	Has map[Shard]string `json:"has"`
-	// StaleJoin: see PlacementNode.
+	// StaleJoin has the same meaning as PlacementNode.StaleJoin.
 	StaleJoin []string `json:"stale_join,omitempty"`
 	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
 	// Quota and DiskState match Quota and Disk in NodeStatus. They are repeated here so that a node
@@ -232,7 +233,7 @@ func (d *DrainRequest) UnmarshalJSON(b []byte) error {
 
 // ShardMembers lists the Raft ids of a shard's members, as set by a committed log entry.
 type ShardMembers struct {
-	Index    uint64   `json:"index"` // of that entry
+	Index    uint64   `json:"index"` // the index of that log entry
 	Voters   []string `json:"voters"`
 	Learners []string `json:"learners,omitempty"`
 }
@@ -269,7 +270,7 @@ type NodeStatus struct {
 	LastLogIndex  uint64 `json:"last_log_index"`
 	SnapshotIndex uint64 `json:"snapshot_index"`
 	ReplicaID     string `json:"replica_id"` // the replica's id in Raft
-	// the members according to the log entries that this replica has applied
+	// Configuration lists the members according to the log entries that this replica has applied.
 	Configuration ShardMembers `json:"configuration"`
 	// NeedsSplitSnapshot is true if the shard was created by a split and this replica has no
 	// snapshot yet.

@@ -19,7 +19,8 @@ const (
 	// HeaderConsistency says how a read was served: "linearizable; leader", "linearizable;
 	// follower", "bounded; follower", "stale; leader", and so on.
 	HeaderConsistency = "Kvorum-Consistency"
-	// the cluster's id; if a request carries it, any other cluster refuses the request
+	// HeaderCluster is the cluster's id. If a request carries it, any other cluster refuses the
+	// request.
 	HeaderCluster        = "Kvorum-Cluster"
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
 	// HeaderReplayed is "true" if the reply is the stored reply to an earlier request with the same

@@ -6,9 +6,10 @@ import "time"
 // will move.
 type PlacementPlan struct {
 	Nodes  []PlacementNode  `json:"nodes"`
-	Shards []PlacementShard `json:"shards"` // only the shards that have a leader
+	Shards []PlacementShard `json:"shards"` // all shards; a shard without a leader has no size or load
 	Steps  []PlacementStep  `json:"steps"`
-	// for people: what the cluster cannot fix on its own, and what would help
+	// Blocked holds human-readable messages about what the cluster cannot fix on its own, and what
+	// would help.
 	Blocked []string      `json:"blocked,omitempty"`
 	Bytes   int64         `json:"bytes"`            // the amount of data that the steps will copy between nodes
 	Copies  []ReplicaCopy `json:"copies,omitempty"` // the replicas that are being copied now

@@ -11,7 +11,7 @@ import (
 type Receipt struct {
 	Node  string `json:"node"` // the name of the replica's node
 	Shard Shard  `json:"shard"`
-	Epoch uint64 `json:"epoch"` // of the slot table that the replica used
+	Epoch uint64 `json:"epoch"` // the epoch of the slot table that the replica used
 	Term  uint64 `json:"term"`
 	// Index is the log index at which a write was applied, or at which a read was answered.
 	Index       uint64      `json:"index"`

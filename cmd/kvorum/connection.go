@@ -46,8 +46,8 @@ func (c connection) open(change func(*client.Config)) (*client.Client, error) {
 	if c.Timeout == 0 {
 		return nil, cli.Usagef("--timeout 0s leaves no time: write one such as 10s")
 	}
-	// probably an unset variable; falling back to the default endpoint could reach the wrong
-	// cluster
+	// An empty list probably comes from an unset variable. Falling back to the default endpoint
+	// could reach the wrong cluster.
 	if len(c.Endpoint) == 0 {
 		return nil, cli.Usagef("--endpoint is empty: give at least one, such as %s", defaultAddress)
 	}

@@ -19,12 +19,13 @@ import (
 // runningSettings holds the flags of a running server, and can reload them. Changes to some flags
 // take effect at once; others need a restart.
 type runningSettings struct {
-	args []string // of the command line
+	args []string // the arguments of the command line
 	log  *nodelog.Log
 	mu   struct {
 		sync.Mutex // guards the rest
 		running    map[string]any
-		// for each flag that can change without a restart, the function that applies a new value
+		// changes holds, for each flag that can change without a restart, the function that applies
+		// a new value.
 		changes map[string]func(value any)
 	}
 }

@@ -27,8 +27,8 @@ const (
 )
 
 // server is the common part of serve, router and dev. A problem with the terminal, the output or
-// the session neither stops nor ends a server. SIGTERM ends it within a limited time, even if
-// something hangs. Its goroutines end in runServer, or with the process if they hang.
+// the login session neither suspends nor ends a server. SIGTERM ends a server within a limited
+// time, even if something hangs. Its goroutines end in runServer, or with the process if they hang.
 type server struct {
 	log      *nodelog.Log
 	stdout   *nodelog.Writer

@@ -14,8 +14,9 @@ import (
 // show it.
 const (
 	tokenPrefix = "kvt_"
-	clusterID   = "cluster" // of the tokens that are derived from the cluster's secret
-	idLength    = 10
+	// clusterID is the token ID of the tokens that are derived from the cluster's secret.
+	clusterID = "cluster"
+	idLength  = 10
 )
 
 // NewToken generates a random token. Its secret part has 130 random bits.

@@ -18,7 +18,7 @@ type Header struct {
 	Cluster      string    `json:"cluster"`       // its name
 	ClusterID    string    `json:"cluster_id"`    // distinguishes clusters that have the same name
 	Time         time.Time `json:"time"`          // by a node's clock; for a recovery, the time of the last log entry
-	SlotFunction string    `json:"slot_function"` // of the cluster; a restore does not need it
+	SlotFunction string    `json:"slot_function"` // for information; a restore does not need it
 	Shards       []Shard   `json:"shards"`
 	Keys         uint64    `json:"keys"` // in all shards
 	// HighestRevision is the highest revision that any shard had issued, or that a recovery has
@@ -45,7 +45,7 @@ type Shard struct {
 // End is the last line of a backup.
 type End struct {
 	Complete bool          `json:"complete"`
-	Count    uint64        `json:"count"` // of the keys
+	Count    uint64        `json:"count"` // the number of keys
 	SHA256   string        `json:"sha256,omitempty"`
 	Problem  *wire.Problem `json:"problem,omitempty"` // why the backup is not complete
 }

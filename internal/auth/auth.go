@@ -15,7 +15,7 @@ type Config struct {
 	// AdminTokens are the tokens derived from the cluster's secrets. If there are none,
 	// authentication is disabled.
 	AdminTokens []string
-	Anonymous   wire.Permissions // of clients without a token
+	Anonymous   wire.Permissions // the permissions of clients without a token
 	// PublicHealth and PublicMetrics open the health and metrics endpoints to everybody, regardless
 	// of Anonymous.
 	PublicHealth, PublicMetrics bool
@@ -47,7 +47,7 @@ type Authorizer struct {
 	cfg         Config
 	store       Store
 	anonymous   Caller
-	adminHashes []string // of Config.AdminTokens
+	adminHashes []string // the hashes of Config.AdminTokens
 	cookies     access.CookieSigner
 	index       atomic.Pointer[tokenIndex]
 	freshness   freshness

@@ -11,7 +11,7 @@ import (
 
 // Caller identifies the sender of a request.
 type Caller struct {
-	Name        string // of the token; "" without one
+	Name        string // the name of the token; "" if the caller sent none
 	Permissions wire.Permissions
 
 	id      string // the ID of a stored token; "" for callers that cannot be revoked

@@ -50,7 +50,7 @@ func (a *Authorizer) revokeLoop(ctx context.Context) {
 // streams tracks the long-running requests that must be canceled when their token is revoked.
 type streams struct {
 	mu   sync.Mutex
-	open list.List // of stream
+	open list.List // its elements have the type stream
 }
 
 type stream struct {

@@ -48,7 +48,7 @@ func (s *service) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, err
 	if err := s.auth.CheckRead(ctx, query.Prefix); err != nil {
 		return nil, err
 	}
-	query.NoHold = query.Snapshot && s.auth.Check(ctx, ReadAll) != nil // as for a backup
+	query.NoHold = query.Snapshot && s.auth.Check(ctx, ReadAll) != nil // the same permission as for a backup
 	return s.inner.Scan(ctx, query)
 }
 
@@ -69,7 +69,7 @@ func (s *service) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, err
 
 type revocableWatch struct {
 	kv.Watch
-	end func() // of WhileValid
+	end func() // releases the context from WhileValid
 }
 
 func (w revocableWatch) Close() {

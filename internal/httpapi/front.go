@@ -115,7 +115,8 @@ func checkContent(w http.ResponseWriter, h http.Header) error {
 // clusterRule keeps a client from accidentally using a different cluster than it intends to.
 type clusterRule struct {
 	cluster Cluster
-	// header value with the cluster id, shared by all replies; nil until the id is known
+	// header is the header value with the cluster id, which all replies share. It is nil until the
+	// id is known.
 	header atomic.Pointer[[1]string]
 }
 

@@ -26,7 +26,7 @@ func (f *headerValues) cut(text []byte) []byte {
 	return text
 }
 
-// values returns the formatted values in order, with capacity for extra more.
+// values returns the formatted values in order, followed by extra empty elements.
 func (f *headerValues) values(text []byte, extra int) []string {
 	all := string(text)
 	values := make([]string, f.n+extra)
@@ -59,7 +59,8 @@ func formatReceipt(c wire.Receipt, text []byte, f *headerValues) []byte {
 	return f.uint(text, c.Index)
 }
 
-// setReceipt sets the headers from the values of formatReceipt. values has capacity for two more.
+// setReceipt sets the headers from the values of formatReceipt. It overwrites the last two elements
+// of values, which must be unused.
 func setReceipt(h http.Header, c wire.Receipt, values []string) {
 	h[wire.HeaderShard] = single(values, 0)
 	h[wire.HeaderEpoch] = single(values, 1)

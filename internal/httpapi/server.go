@@ -27,7 +27,7 @@ type Config struct {
 
 	Node string
 
-	RequestTimeout time.Duration  // of one request, until its reply begins
+	RequestTimeout time.Duration  // time limit for one request, until its reply begins
 	MaxValueBytes  int64          // largest value
 	MaxRequests    int64          // limit on requests in flight; further requests get 429
 	Budget         *budget.Budget // limits the memory held for clients; requests beyond it get 429

@@ -19,7 +19,7 @@ const headerConsole = "Kvorum-Console"
 // signInState tells the console who is signed in.
 type signInState struct {
 	HasTokens   bool             `json:"has_tokens"` // false: everybody may do everything
-	Name        string           `json:"name"`       // of the token; "" without one
+	Name        string           `json:"name"`       // the name of the token; "" if the caller sent none
 	Permissions wire.Permissions `json:"permissions"`
 }
 

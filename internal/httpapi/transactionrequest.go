@@ -34,7 +34,7 @@ func readTransaction(
 	if err != nil {
 		return t, err
 	}
-	// for the copies that are made while the transaction is processed
+	// Reserve memory for the copies that are made while the transaction is processed.
 	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil {
 		return t, err
 	}

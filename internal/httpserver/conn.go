@@ -59,7 +59,7 @@ var errEvicted = errors.New("the connection was idle and made space for another"
 type conn struct {
 	net.Conn
 	server         *Server
-	connectionSlot connectionSlot // its connection slot in the ConnectionLimiter
+	connectionSlot connectionSlot // what the ConnectionLimiter knows about this connection
 
 	waitsSince atomic.Int64 // a timestamp (see the states above), or busy, or evicted
 	maySend    atomic.Bool  // the client has a reply, and may still be sending

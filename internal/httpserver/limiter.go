@@ -55,8 +55,8 @@ type client struct {
 	connections int
 }
 
-// connectionSlot is a connection slot: the state that ConnectionLimiter keeps for one connection.
-// The zero value belongs to no limiter and imposes no limits.
+// connectionSlot is the state that ConnectionLimiter keeps for one connection. The zero value
+// belongs to no limiter and imposes no limits.
 type connectionSlot struct {
 	in     *ConnectionLimiter
 	client *client

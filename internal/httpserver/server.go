@@ -35,7 +35,8 @@ type Options struct {
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 }
 
-const maxHeaderBytes = 64 << 10 // of one request, its first line included
+// maxHeaderBytes limits the head of one request, including its first line.
+const maxHeaderBytes = 64 << 10
 
 // Server serves HTTP/1.1. Its goroutines, one for each connection, end with Shutdown or Close.
 type Server struct {

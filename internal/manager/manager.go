@@ -18,7 +18,8 @@ type Config struct {
 
 	Host Host   // nil in a standalone router
 	Node string // the name of this node or router
-	// returns the reasons why this server is not ready, other than the state of its replicas
+	// NotReady returns the reasons why this server is not ready, other than the state of its
+	// replicas.
 	NotReady func() []string
 	History  func() []kv.Sample // returns this server's recent metric samples
 

@@ -143,8 +143,8 @@ type outage struct{ since, checked time.Time }
 // outage. Longer gaps occur because a node checks regularly only while it leads shard 0.
 const maxCheckGap = 30 * time.Second
 
-// note records whether a node is ok at now, and returns for how long it has been failing: at
-// least 1 ns if it is not ok.
+// note records whether the check for a node or shard has passed at the time now. It returns 0 if
+// the check has passed, and otherwise for how long it has been failing, which is at least 1 ns.
 func (s *outages) note(node string, isOK bool, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,22 +16,23 @@ import (
 )
 
 // The host module "kvorum_network" hands out ordinary WASI stream-socket descriptors, so the Go
-// runtime's own poller, deadlines and net.Conn do the rest. Both calls return a descriptor, or a
-// negative errno.
-//
-// socket_listen opens a listening socket on port (0: the host picks one and writes it to *bound).
+// runtime's own poller, deadlines and net.Conn do the rest. socketListen and socketDial return a
+// descriptor, or a negative errno.
+
+// socketListen opens a listening socket on address. If the port is 0, the host picks one. The host
+// writes the port to *bound.
 //
 //go:wasmimport kvorum_network socket_listen
 func socketListen(address string, bound *uint32) int32
 
-// socket_dial starts a connection to address (host:port; the host resolves the name) and does not
+// socketDial starts a connection to address (host:port; the host resolves the name) and does not
 // block. The descriptor becomes writable when the attempt has succeeded or failed.
 //
 //go:wasmimport kvorum_network socket_dial
 func socketDial(address string) int32
 
-// socket_connected returns the state of a descriptor from socket_dial: 0 if it is connected,
-// -EAGAIN while it is still connecting, and otherwise the negative errno of the failure.
+// socketConnected returns the state of a descriptor from socketDial: 0 if it is connected, -EAGAIN
+// while it is still connecting, and otherwise the negative errno of the failure.
 //
 //go:wasmimport kvorum_network socket_connected
 func socketConnected(fd int32) int32
@@ -153,5 +154,5 @@ func (a namedAddr) String() string { return string(a) }
 
 var _ = unsafe.Pointer(nil) // go:wasmimport wants unsafe in scope
 
-// The host resolves names in socket_dial.
+// lookupHost returns the name unchanged, because the host resolves names in socketDial.
 func lookupHost(_ context.Context, host string) ([]string, error) { return []string{host}, nil }

@@ -97,8 +97,9 @@ const (
 )
 
 // valuesInJournal is how many of the largest values fit into a journal of the default size. An
-// entry above an eighth of the journal goes straight to raft.db (rule J6). bbolt then writes up to
-// four neighbouring entries again, and Raft answers no heartbeat meanwhile.
+// entry above an eighth of the journal goes straight to raft.db (rule J6 in
+// replica/internal/journal/README.md). bbolt then writes up to four neighbouring entries again, and
+// Raft answers no heartbeat meanwhile.
 const valuesInJournal = 16
 
 func (c Config) withDefaults() Config {

@@ -28,9 +28,10 @@ type DevConfig struct {
 	Replicas     uint32 // see Config
 	SlotFunction store.SlotFunction
 	Tuning       controller.Tuning // see Config
-	// Limits holds settings for all nodes. These fields are used: MaxValueBytes, MemoryQuota (for
-	// the whole process), IdempotencyBytes, AllowedHosts, RequestTimeout, MaxRequests,
-	// MaxRequestBytes, Budget, DrainTime, ReplaceAfter, Timing and Metrics.
+	// Limits holds settings for all nodes. OpenDev sets their names, addresses and directories
+	// itself, and uses these fields: MaxValueBytes, MemoryQuota (for the whole process),
+	// IdempotencyBytes, AllowedHosts, RequestTimeout, MaxRequests, MaxRequestBytes, Budget,
+	// Connections, DrainTime, ReplaceAfter, Splits, Timing, Metrics, Network and Security.
 	Limits  Config
 	Logger  *slog.Logger
 	Version string

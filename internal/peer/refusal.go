@@ -14,7 +14,7 @@ const (
 	BadVersion   Reason = 6 // the ends speak different versions
 	Closing      Reason = 7 // the node is shutting down
 	Busy         Reason = 8 // too many connections are waiting for Accept; try again
-	// 9 is not used any more
+	// The number 9 is not used.
 	NoReplica Reason = 10 // the node has no replica of that shard, or not yet
 )
 
@@ -42,8 +42,8 @@ func (r Reason) String() string {
 	return fmt.Sprintf("reason %d", byte(r))
 }
 
-// Refusal is the error of a handshake that the other node has refused. Nothing was sent after the
-// handshake.
+// Refusal is the error of a handshake that one of the two ends has refused. Nothing was sent after
+// the handshake.
 type Refusal struct {
 	Reason Reason
 	Detail string // what to do about it; cut at 1024 bytes on the wire

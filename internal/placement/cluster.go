@@ -29,7 +29,8 @@ type Node struct {
 	FreeBytes      int64         // bytes that it can store in addition to what it has
 	UnreachableFor time.Duration // 0 if the node is reachable
 	Draining       bool          // all its replicas should move to other nodes
-	// it gets no new replicas, loses only surplus ones, and becomes leader only as a last resort
+	// DiskFails means that the node's disk is full or stalled. Such a node gets no new replicas,
+	// loses only surplus replicas, and becomes leader only as a last resort.
 	DiskFails bool
 	SlowLink  bool // it becomes leader only as a last resort
 	NonVoting bool // it gets only read replicas

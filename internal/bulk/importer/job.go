@@ -193,5 +193,5 @@ type stopped struct {
 
 func (s stopped) Error() string { return s.reason }
 
-// Is lets exitCode recognize an unknown outcome.
+// Is lets callers recognize an unknown outcome with errors.Is.
 func (s stopped) Is(target error) bool { return s.unknown && target == client.ErrUnknownOutcome }
