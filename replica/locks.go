@@ -42,9 +42,10 @@ func (r *Replica) unlocked(
 	return later, nil
 }
 
-// readUnlocked reads a view in which no key of interest may have been changed by a transaction that
-// was answered before. Only a stale read does not need that. For a bounded read
-// it is stricter than needed, but a lock does not say when the client got its reply.
+// readUnlocked reads a view that includes the effects of all acknowledged transactions on the keys
+// of interest, by waiting for the locks on those keys. A stale read does not wait. A bounded read
+// waits although its bound may allow the old value, because a lock does not say when the client of
+// its transaction got the reply.
 func (r *Replica) readUnlocked(
 	ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool,
 ) (*store.View, wire.Receipt, error) {

@@ -10,8 +10,9 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// lockTimeout is how long Propose waits for locked keys. It is longer than a normal transaction
-// takes, and shorter than the time after which the locks of an abandoned transaction are detected.
+// lockTimeout is how long a command that spans shards waits for locked keys. It is longer than a
+// normal transaction takes, and shorter than the time after which the locks of an abandoned
+// transaction are detected.
 const lockTimeout = 500 * time.Millisecond
 
 // Propose implements kv.Replica.

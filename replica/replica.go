@@ -29,7 +29,7 @@ type Replica struct {
 	opt        Options
 	slow       *slowReplies
 	watches    watches
-	// the method value slow.trackValue, stored to avoid an allocation per read
+	// trackValue is the method value slow.trackValue, stored to avoid an allocation per read.
 	trackValue func(w kv.Connection, size int64) (sent func())
 	traffic    traffic
 }

@@ -19,7 +19,7 @@ type viewRows struct {
 	reply    *slowReply
 	keys     store.Selection // keys.After is the last key that was read from the view
 	keysOnly bool
-	// see Controller.ExpiresIn
+	// expiresIn is the method value Controller.ExpiresIn.
 	expiresIn func(expires uint64) time.Duration
 	chunk     []wire.Entry // rows that were taken from the view
 	next      int          // position in chunk of the row that Next returns next

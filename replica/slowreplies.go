@@ -15,12 +15,12 @@ import (
 // while a reply still needs them, which may take long if its client reads slowly. Fast replies
 // share their rows with the store and are not counted.
 //
-// The replies in progress are checked every checkInterval. Listings and batches read from views:
-// a listing keeps the rows of its view that the next newer view lacks. A batch also has values of
-// later views, so the batches keep at most what was replaced since the oldest of their views. The
-// sum is taken from the budget; if it does not fit, the oldest views are taken away from their
-// replies. A single value is taken from the budget as a whole; if it does not fit, the connection
-// is closed.
+// The replies in progress are checked every checkInterval. A listing reads from one view, and is
+// charged for the rows of that view that the next newer view lacks. A batch also has values from
+// later views, so all batches together are charged for everything that was replaced since the
+// oldest of their views. The sum is charged to the budget. If it does not fit, the oldest replies
+// lose their views and end with an error. The value of a single get is charged as a whole. If it
+// does not fit, the connection is closed.
 type slowReplies struct {
 	present func() *store.View
 	budget  *budget.Budget

@@ -31,8 +31,8 @@ func (a *Admin) Table(ctx context.Context, after uint64, wait time.Duration) (wi
 		table, known := v.Table()
 		return known && table.Version > after
 	})
-	// the replica is closing and its view will never change again, so the caller must ask another
-	// replica
+	// If the wait has failed before its timeout, the replica is closing. Its view will never change
+	// again, so the caller must ask another replica.
 	if err != nil && waiting.Err() == nil {
 		return wire.Table{}, wire.Errorf(wire.CodeNotReady, "this replica is closing")
 	}

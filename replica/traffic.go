@@ -12,7 +12,8 @@ import (
 // traffic counts the reads and writes of single keys that this replica has answered.
 type traffic struct {
 	bySlot [store.SlotCount]atomic.Uint64
-	// set only while measure runs, because counting by bucket requires hashing each key
+	// byBucket is set only while measure runs, because counting by bucket requires hashing each
+	// key.
 	byBucket atomic.Pointer[bucketCounts]
 }
 
@@ -25,8 +26,8 @@ func (t *traffic) count(key []byte) {
 	}
 }
 
-// countTransaction counts the operations of a transaction, if c is a command that executes them or
-// locks their keys.
+// countTransaction counts the operations in a transaction's Then list, if c is a command that
+// executes the transaction or locks its keys.
 func (t *traffic) countTransaction(c *store.Command) {
 	if c.Kind == store.CommandTransact || c.Kind == store.CommandPrepare || c.Kind == store.CommandCommit {
 		for i := range c.Transaction.Then {

@@ -95,8 +95,8 @@ const lengthBits = 3
 //     lengthBits bits, a length;
 //   - that many bytes, which hold the zigzag-encoded difference from the previous shard's revision.
 //
-// So a shard takes at most 8 bytes, and the ID stays short even after a restore has raised all
-// revisions.
+// So a shard takes at most 8 bytes (9 if it follows 16 or more skipped shards), and the ID stays
+// short even after a restore has raised all revisions.
 func (s cursorScope) formatEventID(p store.Position) string {
 	text := make([]byte, 0, 8*len(p)+trailerBytes)
 	var next store.ShardRevision

@@ -45,11 +45,13 @@ func (s *Shards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) er
 type writeStep int
 
 const (
-	// the replica's answer is final: success, a refusal, or "unknown" from the leader itself
+	// writeDone means that the replica's answer is final: success, a refusal, or "unknown" from the
+	// leader itself.
 	writeDone writeStep = iota
-	// no answer came, and the write may have been applied: it is never sent again
+	// writeUnknown means that no answer came. The write may have been applied, so it is never sent
+	// again.
 	writeUnknown
-	// it was not applied, and may be sent again
+	// writeRetriable means that the write was not applied, and may be sent again.
 	writeRetriable
 )
 

@@ -6,7 +6,7 @@ import "fmt"
 // every bucket belongs to one shard. These numbers never change.
 const (
 	SlotCount      = 256
-	BucketsPerSlot = 256 // in each slot
+	BucketsPerSlot = 256
 	BucketCount    = SlotCount * BucketsPerSlot
 )
 

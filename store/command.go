@@ -126,8 +126,9 @@ type Command struct {
 
 	Split *Split // plan split, advance split, split, release split snapshot
 
-	// register node: all fields; drain and cancel drain: Name, Disk and Draining; remove: Name and
-	// Disk
+	// ClusterNode is the node that a command changes. CommandRegisterNode uses all its fields.
+	// CommandDrainNode and CommandCancelDrain use Name, Disk and Draining, and CommandRemoveNode
+	// uses Name and Disk.
 	ClusterNode *Node
 	Staying     []string // names of nodes: see CommandDrainNode
 

@@ -127,7 +127,7 @@ func (m *StateMachine) PrepareSplit(leaving BucketSet) {
 		prepared[slot] = earlier.divide(slot, v.slot(slot), part)
 	}
 	m.prepared.Store(prepared)
-	// the split was applied meanwhile, so nothing else would free the preparation
+	// If the split was applied meanwhile, drop the preparation, because nothing else would free it.
 	if m.View().ownership != v.ownership {
 		m.prepared.CompareAndSwap(prepared, nil)
 	}

@@ -11,19 +11,21 @@
 // splitsnapshot.go builds the initial state of the new shard, and division.go divides a slot
 // between the two shards.
 //
-// One goroutine calls Apply, Advance, Configure and Restore. Any goroutine can call View, which
-// returns the state as it was after some entry. Reading a View takes no lock, and later writes
-// never change it, because rows are immutable and the trees of each slot are copied on write. Rows
-// are stored in a B+ tree (rowTree); each row is a single allocation without pointers. Idempotency
-// rows are small and numerous, so they are packed into the leaves of a separate tree
+// One goroutine calls Apply, Step, Advance, Configure, Publish and Restore. Any goroutine can call
+// View, which returns the state as it was after some entry. Reading a View takes no lock, and later
+// writes never change it, because rows are immutable and the trees of each slot are copied on
+// write. Rows are stored in a B+ tree (rowTree); each row is a single allocation without pointers.
+// Idempotency rows are small and numerous, so they are packed into the leaves of a separate tree
 // (idempotencyTree). Taking a View is O(1), and snapshots are written from a View. Holding a View
 // keeps the rows in memory that have been replaced since it was taken.
 //
 // Invariants that the code refers to:
 //
-//	S1  A View never changes after it was published, and it is published only when its entry is applied as a whole.
+//	S1  A View never changes after it was published, and it is published only when its entry is
+//	    applied as a whole.
 //	S2  The state machine keeps no reference to the memory of an entry or of a snapshot reader.
-//	S3  The digest of a slot is the sum of the digests of its rows: it depends on the rows, not on their history.
+//	S3  The digest of a slot is the sum of the digests of its rows: it depends on the rows, not
+//	    on their history.
 //	S4  A snapshot is canonical: the same state has exactly one encoding.
 //	S5  The applied index never goes back; an entry at or below it is never applied again.
 package store

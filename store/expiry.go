@@ -84,7 +84,7 @@ func (m *StateMachine) expire(limit uint64) {
 	}
 }
 
-// NextExpiryBound returns a time of the state machine before which no row expires.
+// NextExpiryBound returns a time of the state machine before which no row's time to live ends.
 func (v *View) NextExpiryBound() uint64 { return v.nextExpiry }
 
 // HasOverdueRows reports whether the view may have expired rows that the last entry did not remove.

@@ -15,7 +15,8 @@ const IdempotencyRowBytes = 56
 // idempotencyRow stores the first result of a request with an idempotency key, in
 // idempotencyRowSize bytes:
 //
-//	key (8) | check (8) | share and code (1) | revision (8) | index (8) | term (4) | period (4) | clock (4)
+//	key (8) | check (8) | share and code (1) | revision (8) | index (8) |
+//	term (4) | period (4) | clock (4)
 //
 // key is a hash of the idempotency key. check is a hash of the request; for a write with a sequence
 // number, it is that number (40 bits) followed by 24 bits of the hash. index is the index of the

@@ -11,11 +11,11 @@ import (
 type Code uint8
 
 const (
-	OK                 Code = 1 // init, term start, register shard, and all commands of a split
+	OK                 Code = 1 // success of a command that has no more specific code
 	Created            Code = 2 // put of an absent key
-	Replaced           Code = 3 // put of a present key
+	Replaced           Code = 3 // put or set expiry of a present key
 	Deleted            Code = 4 // delete of a present key
-	NotFound           Code = 5 // delete of an absent key
+	NotFound           Code = 5 // delete or set expiry of an absent key
 	PreconditionFailed Code = 6 // the condition did not hold
 	NotOwner           Code = 7 // this shard does not own the key, or does not have the slot table
 	Uninitialised      Code = 9 // a command before the first init
@@ -128,7 +128,7 @@ func (c Code) Applied() bool {
 // Result of one command.
 type Result struct {
 	Code Code
-	Slot Slot // put, delete
+	Slot Slot // the slot of the command's key
 	// Replayed is true if the same request was executed before under its idempotency key. The
 	// command changed nothing this time, and the other fields describe the first execution.
 	Replayed bool

@@ -139,7 +139,7 @@ func rowBytes(r row) uint64 {
 // View has immutable copies, made in O(1).
 type slotContent struct {
 	revision        Revision // the shard's revision at the last change in this slot
-	dataBytes       uint64   // of the rows
+	dataBytes       uint64   // size of the rows, locks and decisions
 	digest          sum      // sum of the digests of all rows, idempotency rows, locks and decisions (S3)
 	rows            rowTree
 	expiries        rowTree // see expiry.go

@@ -10,9 +10,9 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // the payload (4 bytes, big-endian), the payload, and the CRC-32C of these three (4 bytes,
 // big-endian). The frames are, in this order:
 //
-//	header      once: version, position, stopwatch, identity, epoch, inherited, revisions, ownership,
-//	            configuration, totals, sum of all digests, number of slots and of split snapshots that
-//	            follow, hiddenUpTo
+//	header      once: version, position, stopwatch, identity, epoch, inherited, revisions,
+//	            ownership, configuration, totals, sum of all digests, number of slots and of split
+//	            snapshots that follow, hiddenUpTo
 //	table       once, at shard 0 only
 //	slot        once for each slot in use, ascending: revision, numbers of rows, idempotency rows,
 //	            locks and decisions, digest, removals

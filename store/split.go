@@ -20,7 +20,8 @@ import (
 // of the fields:
 //
 //	CommandPlanSplit           Parent, Buckets
-//	CommandPlanAutomaticSplit  Parent, Buckets, and the Epoch of the table on which the decision was based
+//	CommandPlanAutomaticSplit  Parent, Buckets, and the Epoch of the table on which the decision
+//	                           was based
 //	CommandSplit               NewShard, Buckets, Epoch
 //	CommandAdvanceSplit        NewShard, State
 //	CommandReleaseSplit        NewShard

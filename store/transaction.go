@@ -4,10 +4,10 @@ package store
 // keys may be in several shards (minitransactions: Aguilera et al., Sinfonia, SOSP 2007):
 //   - CommandTransact does all of it in one entry, if one shard owns all keys.
 //   - CommandPrepare compares in one shard, and locks all keys that the transaction names there.
-//   - CommandDecide, at the shard of the primary key, decides what is done. The primary key is the
-//     first one of the transaction. The first decision counts. Whoever meets an old lock may decide
-//     that nothing is done.
-//   - CommandCommit is prepare, decide and finish of the primary key's shard in one entry, after
+//   - CommandDecide stores the decision at the shard of the primary key, which is the first key of
+//     the transaction. Only the first decision counts. A node that finds an old lock may propose
+//     the decision Abort.
+//   - CommandCommit prepares, decides and finishes at the primary key's shard in one entry, after
 //     all other shards have prepared.
 //   - CommandFinish in each shard executes the operations for the locked keys, and unlocks them.
 //   - CommandForget removes the decision when all keys are finished.
@@ -57,10 +57,11 @@ type Comparison struct {
 // Transaction has the fields of the transaction commands. Each command uses some of them:
 //
 //	CommandTransact  Compare, Then, Else
-//	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the primary key's shard also Keys
+//	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the primary
+//	                 key's shard also Keys
 //	CommandDecide    ID, Decision
-//	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline, ReadElsewhere,
-//	                 FirstDeadlineElsewhere
+//	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline,
+//	                 ReadElsewhere, FirstDeadlineElsewhere
 //	CommandFinish    ID, Decision, Keys: those of this shard
 //	CommandForget    ID
 //

@@ -92,7 +92,8 @@ func (m *StateMachine) decideOnce(c *Command, r Result) Result {
 		return r
 	}
 	r = m.executeOnce(c, r)
-	// an earlier attempt was executed, or the idempotency check refused this attempt
+	// Abort this attempt if an earlier attempt was executed, or if the idempotency check has
+	// refused this attempt.
 	if r.Replayed || !r.Code.Applied() {
 		m.decide(r.Slot, t.ID, Abort, l.keys)
 	}

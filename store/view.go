@@ -112,8 +112,8 @@ func (v *View) KeptBy(older *View) uint64 {
 	return min(v.replaced-older.replaced, older.dataBytes+older.SplitSnapshotBytes())
 }
 
-// DataBytes returns the size of the rows in this shard: the bytes of keys and
-// values, and RowOverhead for each row.
+// DataBytes returns the size of the rows, locks and decisions in this shard. Each counts with its
+// key, its value and RowOverhead. An expiring row also counts a copy of its key and ExpiryOverhead.
 func (v *View) DataBytes() uint64 { return v.dataBytes }
 
 // IdempotencyBytes returns the size of the idempotency rows: IdempotencyRowBytes for each.

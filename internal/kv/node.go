@@ -66,7 +66,8 @@ type SlotUsage struct {
 type Contact struct {
 	Node         wire.Node `json:"node"`
 	TableVersion uint64    `json:"table_version"`
-	// a replica of the node has no leader, or the node has not registered its new address
+	// NeedsOthers is true if a replica of the node has no leader, or if the node has not registered
+	// its new address.
 	NeedsOthers bool     `json:"needs_others"`
 	Addresses   []string `json:"addresses"` // all peer addresses that the node knows
 	SourceHost  string   `json:"-"`         // where the call came from; set by the server

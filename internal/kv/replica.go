@@ -66,7 +66,7 @@ type LocalReplica interface {
 	LeaderChanged() <-chan struct{}
 	// HasCaughtUp reports whether the replica has caught up with the log since its start.
 	HasCaughtUp() bool
-	// WaitView waits for a view for which the function is returns true.
+	// WaitView waits for a view that satisfies the given predicate.
 	WaitView(ctx context.Context, is func(*store.View) bool) (*store.View, error)
 	// IsMember reports whether the replica belongs to its shard, as far as it knows.
 	IsMember() bool

@@ -47,7 +47,7 @@ type Request struct {
 	// Condition and Revision are what the state machine checks when it writes.
 	Condition store.Condition
 	Revision  store.Revision // with IfRevision, the required revision; for a restore, the key's revision
-	// restore: see store.Command
+	// BaseRevision identifies the restore to which a Restore request belongs: see store.Command.
 	BaseRevision store.Revision
 
 	IdempotencyKey    string // writes; "" = none

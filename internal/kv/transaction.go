@@ -55,7 +55,8 @@ type TransactionReply struct {
 	Results   []Reply // of the operations that were executed, without receipts
 }
 
-// LockPolicy says what store.CommandPrepare does if other transactions hold its keys.
+// LockPolicy says what store.CommandPrepare and store.CommandCommit do if other transactions hold
+// their keys. Other commands ignore the policy, and wait until their context ends.
 type LockPolicy bool
 
 const (

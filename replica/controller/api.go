@@ -65,10 +65,10 @@ func (c *Controller) Age(since uint64) time.Duration {
 	return time.Duration(c.View().Elapsed()-since)*time.Millisecond + c.fsm.sinceApplied()
 }
 
-// HoldWrites keeps new writes waiting until ReleaseWrites is called with the same id, or for
-// MaxHold, and returns when none is in flight. This replica must lead. Between two holds writes go
-// on for at least as long as they were held: so nobody can stop them for good. On average they are
-// held for a tenth of the time at most: see holdDivisor.
+// HoldWrites keeps new writes waiting until ReleaseWrites is called with the same id, or for at
+// most MaxHold. It returns when no write is in flight. This replica must be the leader. Between two
+// holds, writes continue for at least as long as they were held, so nobody can stop them
+// permanently. On average they are held for at most a tenth of the time: see holdDivisor.
 func (c *Controller) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	if r := c.guard.Raft(); r == nil || r.State() != raft.Leader {
 		return c.role.misdirected()

@@ -19,13 +19,13 @@ import (
 
 // Config describes one replica. These fields are optional: ClusterID, ID, FirstSettings, Joins,
 // Locate, Disks, SplitSnapshot, SplitAt, SplitsChanged, Logger, Registerer, MemoryQuota,
-// MemoryElsewhere, Replicas and Activity. All others are required.
+// MemoryElsewhere, Replicas, Activity, Security and Dial. All others are required.
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
 	Shard     wire.Shard
 	Node      string
-	// ID is the replica's id in Raft, see NewReplicaID; default: Node.
+	// ID is the replica's id in Raft (see kv.NewReplicaID). The default is Node.
 	ID           string
 	ShardCount   uint32
 	SlotFunction store.SlotFunction
@@ -52,13 +52,14 @@ type Config struct {
 	// SplitAt is when the parent shard handed over the keys in SplitSnapshot, as far as this node
 	// knows.
 	SplitAt time.Time
-	// SplitsChanged, unless nil, is called when the shard has handed over slots or released a split
-	// snapshot: see store.View.SplitSnapshots. It must not block.
+	// SplitsChanged, unless nil, is called when the shard has handed over buckets or released a
+	// split snapshot: see store.View.SplitSnapshots. It must not block.
 	SplitsChanged func()
 	DataDir       string
 	Disk          *raftstore.Disk    // the disk that holds DataDir, shared by all replicas of the node
 	Journal       *raftstore.Journal // shared by all replicas of the node
-	// limit for MemoryUsed in bytes, above which puts fail with memory-quota; 0 means no limit
+	// MemoryQuota is the limit for MemoryUsed in bytes, above which puts fail with
+	// wire.CodeMemoryQuota. 0 means no limit.
 	MemoryQuota uint64
 	// MemoryElsewhere returns how much of MemoryQuota the other replicas of the node use. It may be
 	// nil if there are no other replicas.

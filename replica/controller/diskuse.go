@@ -186,7 +186,8 @@ func (u *diskUse) takeSnapshot(ctx context.Context) (uint64, error) {
 	if err := u.guard.Await(future, timeout); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return 0, newError(wire.CodeConflict, "no snapshot could be taken: "+err.Error())
 	}
-	// not Newest: a later snapshot may still be arriving from the leader
+	// Use NewestDurable rather than Newest, because a later snapshot may still be arriving from the
+	// leader.
 	index, err := u.stores.Snapshots.NewestDurable()
 	if err != nil {
 		return 0, newError(wire.CodeInternal, "snapshots cannot be listed: "+err.Error())

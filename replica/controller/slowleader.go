@@ -54,8 +54,10 @@ type slowLeaderCheck struct {
 	suspected, slow, refused timedTerm
 	replaced                 atomic.Value // id of the last leader that was refused
 
-	// These belong to run.
-	// no new leader is replaced before this time; zero once the last change of leader has helped
+	// The fields below are used only by run.
+
+	// noReplacementUntil is the time before which no new leader is replaced. It is zero once the
+	// last change of leader has helped.
 	noReplacementUntil time.Time
 	lastLate           time.Time     // when a leader was last suspected
 	pause              time.Duration // the length of the last pause after the other links were slow, too

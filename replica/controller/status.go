@@ -17,7 +17,7 @@ import (
 // ID is this replica's id in Raft.
 func (c *Controller) ID() string { return c.cfg.ID }
 
-// Node is this node's id.
+// Node is this node's name.
 func (c *Controller) Node() string { return c.cfg.Node }
 
 // Shard is the number of the shard that this node is a replica of.

@@ -49,7 +49,8 @@ type Config struct {
 	Refuse      func(raft.RPC) bool
 	RPCTimeout  time.Duration
 	RetryWindow time.Duration // an election message is retried if it fails within this time
-	// limits incoming messages, except for the content of snapshots, which is streamed to disk
+	// MaxMessageBytes limits the size of incoming messages, except for the content of snapshots,
+	// which is streamed to disk.
 	MaxMessageBytes int64
 	// MessagesInFlight is how many replication messages to a member may be unanswered now.
 	MessagesInFlight func(id string) int

@@ -141,7 +141,8 @@ func (p *pipeline) relay() {
 		}
 		p.inFlight.Add(-1)
 		p.answered.Send()
-		// also after an error, because raft counts a successful response regardless of the error
+		// Hold the reply even after an error, because raft counts a successful response regardless
+		// of the error.
 		p.t.early.holdReply(answer.Request(), answer.Response())
 		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
 		if !last {

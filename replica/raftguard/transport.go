@@ -209,7 +209,8 @@ func (t *transport) InstallSnapshot(
 	if err := t.checkDisk(); err != nil {
 		return err
 	}
-	// otherwise the follower might receive the whole snapshot only to refuse it (guard G15)
+	// Send nothing if the term is over, because the follower might receive the whole snapshot only
+	// to refuse it (guard G15).
 	if t.isTermOver(args.Term) {
 		return errTermOver
 	}

@@ -129,8 +129,8 @@ func (f *raftFile) DeleteRange(low, high uint64) error {
 	if err != nil {
 		return err
 	}
-	// a deletion at the beginning need not be recorded, because complete trims the copy's beginning
-	// anyway
+	// A deletion at the beginning need not be recorded, because raftFile.complete trims the
+	// beginning of the copy anyway.
 	if low > first {
 		f.changed = min(f.changed, low)
 	}

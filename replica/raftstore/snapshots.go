@@ -199,8 +199,8 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 			}
 		}
 	}
+	// Create the directory here, because raft would make it readable by everybody.
 	if err := os.Mkdir(directory, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		// The directory is created here because raft would make it readable by everybody.
 		return nil, err
 	}
 	if len(entries) > 0 { // the last process may have ended before it could sync a snapshot's name

@@ -61,7 +61,8 @@ type chooser struct {
 	nodes    []*stoppedNode
 	observer Observer
 	sources  sources
-	// indexed by the new shard's number; an element is deleted once that shard has been read
+	// splits holds the known splits by the new shard's number. An element is deleted once that
+	// shard has been read.
 	splits map[wire.Shard]*split
 }
 
@@ -71,7 +72,8 @@ type split struct {
 	// has log entries started from the split snapshot on its own node.
 	byNode    map[*stoppedNode]*store.SplitSnapshot
 	committed *store.SplitSnapshot // the split snapshot that is known to be committed, or nil
-	// the new shard's initial state; nil if the split appears only in logs that are behind
+	// first is the new shard's initial state. It is nil if the split appears only in logs that are
+	// behind.
 	first *shardCopy
 }
 

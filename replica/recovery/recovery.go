@@ -96,7 +96,8 @@ func (b *Backup) describeCopy(c *shardCopy) {
 	}
 }
 
-// revisionMargin is more than a shard writes in 19 hours, at a million writes a second.
+// revisionMargin is added to the highest known revision if that revision is ahead of the clock. A
+// shard would need 19 hours at a million writes per second to use up this many revisions.
 const revisionMargin = 1 << 36
 
 // renumberUncertainKeys chooses a revision that the old cluster has never given out (rule 7). Like

@@ -32,7 +32,7 @@ type shardCopy struct {
 	// to be committed, committed is a state of the parent shard, and commitIndex is 0.
 	committed   *store.View
 	commitIndex uint64
-	// all split snapshots seen during the replay, indexed by the new shard's number
+	// splitSnapshots holds all split snapshots seen during the replay, by the new shard's number.
 	splitSnapshots map[wire.Shard]*store.SplitSnapshot
 	isCurrent      bool // the copy is known to have all acknowledged writes (rule 3 in doc.go)
 

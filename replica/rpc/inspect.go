@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// The body of this call is a log entry with one store.CommandPrepare, which is never proposed. The
-// query "since" is optional.
+// pathInspect takes a log entry with one store.CommandPrepare, which is never proposed. The query
+// parameter "since" is optional.
 const pathInspect = "/v1/shard/inspect"
 
 func (c replicaClient) Inspect(

@@ -35,8 +35,8 @@ func (c replicaClient) Execute(ctx context.Context, req *kv.Request) (kv.Reply, 
 		return c.callKey(ctx, req)
 	}
 	reply, err := c.client.streams.execute(ctx, c.endpoint, req)
-	// the old stream is retired; try a new one, because the node may have a new replica of the
-	// shard
+	// A "draining" refusal has retired the stream. Try a new stream, because the node may have a
+	// new replica of the shard.
 	if isRefusal(err, wire.CodeDraining) {
 		reply, err = c.client.streams.execute(ctx, c.endpoint, req)
 	}

@@ -77,9 +77,9 @@ func (s *replicaServer) servePropose(w http.ResponseWriter, req *http.Request) e
 	return httpio.ReplyJSON(w, proposeReply{applied, []byte(applied.Result.LastKey)}, err)
 }
 
-// decodeProposal decodes a step of a transaction or a delete by prefix. It accepts only what every
-// state machine can decode, because a bad log entry would stop all replicas. Other kinds of
-// commands have their own calls, with their own checks.
+// decodeProposal decodes a step of a transaction, a tick or a delete by prefix. It accepts only
+// what every state machine can decode, because a bad log entry would stop all replicas. Other kinds
+// of commands have their own calls, with their own checks.
 func decodeProposal(body []byte) (store.Command, error) {
 	entry, err := store.DecodeEntry(body)
 	if err != nil || len(entry.Commands) != 1 {

@@ -74,8 +74,8 @@ func (s *servedStream) start(ctx context.Context, content []byte, pending chan<-
 	case w.request.Operation == kv.Head:
 		err = wire.Invalid("the key stream takes no HEAD")
 	case s.server.isRemoved.Load():
-		// otherwise a removed replica would keep answering stale reads for as long as the stream
-		// lasts
+		// Without this check, a removed replica would keep answering stale reads for as long as the
+		// stream lasts.
 		err = wire.Errorf(wire.CodeDraining, "the replica of shard %d was removed from this node: ask another node",
 			s.server.shard)
 	}

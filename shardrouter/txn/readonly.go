@@ -67,8 +67,10 @@ func (t *transaction) inspect(
 	return found, nil
 }
 
-// isUnchanged compares two reads of one shard. A row that is hidden at its deadline is not a change
-// yet, but the first deadline of the rows that are found is then another one.
+// isUnchanged reports whether two reads of one shard found the same rows. A row that has reached
+// its deadline may be hidden without being removed yet, which Changed does not report. So
+// isUnchanged also compares the earliest deadline of the rows that were found, which differs in
+// that case.
 func isUnchanged(first, second kv.Inspected) bool {
 	before, after := first.Result.Transaction, second.Result.Transaction
 	return !second.Changed && after != nil && before.FirstDeadline == after.FirstDeadline

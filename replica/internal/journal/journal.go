@@ -33,8 +33,8 @@ type Journal struct {
 	started bool
 	closed  bool
 	writing bool // some goroutine currently has the role of the writer
-	// the number of goroutines waiting in beginWriting; they go first, so that ordinary writes
-	// cannot starve them
+	// urgent is the number of goroutines that wait in beginWriting. They go first, so that ordinary
+	// writes cannot starve them.
 	urgent int
 	buffer []byte // used only by the current writer
 

@@ -160,7 +160,8 @@ func (l *Log) get(index uint64, out *raft.Log, buffer *[]byte) error {
 	*buffer = slices.Grow(*buffer, int(at.length))
 	b := (*buffer)[:at.length]
 	err := l.journal.ring.read(b, at.position)
-	// the entry was moved or deleted during the read, so its space may have been overwritten
+	// If the entry was moved or deleted during the read, its space may have been overwritten, so
+	// read it again.
 	if now, _ := l.locate(index); now != at {
 		return l.get(index, out, buffer)
 	}
