@@ -50,6 +50,9 @@ func clientMissingChecks(t clientTest) {
 			`put "~a", "2", {"idempotencyKey":?}`,
 			`delete "~a", {"ifRevision":?}`,
 			`expire "~a", {"ttlMs":1000,"ifRevision":?}`,
+			`expire "~a", {"ttlMs":?}`,
+			`transact {"then":[{"op":"expiry","key":"~a","ttlMs":?}]}`,
+			`watch {"key":"~a","after":?}`,
 			`increment "~a", {"min":?}`,
 			`increment "~a", {"max":?}`,
 			`transact {"then":[{"op":"increment","key":"~a","min":?}]}`,
@@ -63,6 +66,8 @@ func clientMissingChecks(t clientTest) {
 	kv.want(`put "~a", "2", {"idempotencyKey":""}`, "!*give it a value, or leave it out*")
 	kv.want(`put "~a", "2", {"ifRevision":0}`, "!*")
 	kv.want(`list null`, "!TypeError *")
+	kv.want(`list "undefined"`, "!TypeError *")
+	kv.want(`count "undefined"`, "!TypeError *")
 	kv.want(`get "~a"`, "~a=1@"+revision)
 }
 

@@ -9,7 +9,7 @@
 
 const FIRST_ATTEMPT_MS = 2000
 const MAX_SILENCE_MS = 15_000 // a node answers, or sends a heartbeat, within 10 s
-const KEY_LIFETIME_MS = 100_000 // nodes keep an idempotency key for at least 120 s
+const IDEMPOTENCY_LIFETIME_MS = 100_000 // nodes keep an idempotency key for at least 120 s
 const MAX_SNAPSHOT = 100_000
 
 /** @implements {Api} */
@@ -52,6 +52,7 @@ export class Client {
   /** @type {Api['expire']} */
   async expire(key, options = {}) {
     checkOptions(options, '{ ttlMs: 5000 } or { expiresAt: date }')
+    refuseMissing(options, EXPIRIES)
     const never = options.expiresAt ? {} : { ttl: 'none' }
     const request = writeRequest('POST', `${keyPath(key)}/expiry`, { ...never, ...options })
     return this.#transport.call(request, readRevision).catch(nullIfAbsent)
@@ -68,7 +69,10 @@ export class Client {
   async transact(transaction) {
     checkOptions(transaction, '{ then: [operation] }')
     const { compare = [], then = [], else: otherwise = [], ...options } = transaction
-    for (const part of [transaction, ...then, ...otherwise]) refuseMissingChecks(part)
+    refuseMissing(transaction, CHECKS)
+    for (const step of [...then, ...otherwise]) {
+      refuseMissing(step, step.op === 'expiry' ? EXPIRIES : CHECKS)
+    }
     const request = {
       ...writeRequest('POST', '/v1/txn', options),
       body: stringifyTransaction({ compare, then, else: otherwise }),
@@ -85,6 +89,7 @@ export class Client {
   /** @type {Api['list']} */
   async *list(prefix = '', options = {}) {
     checkOptions(options, '{ limit: 10 }')
+    refuseUndefinedPrefix(arguments)
     let { limit = Infinity, pageSize = 1000, ...range } = options
     const size = options.snapshot ? MAX_SNAPSHOT : pageSize
     /** @type {string | undefined} */
@@ -104,12 +109,14 @@ export class Client {
   /** @type {Api['count']} */
   async count(prefix = '', options = {}) {
     checkOptions(options, '{ snapshot: true }')
+    refuseUndefinedPrefix(arguments)
     return (await this.#page({ prefix, ...options, count: true })).end.count
   }
 
   /** @type {Api['watch']} */
   watch(options) {
     checkOptions(options, '{ key } or { prefix }')
+    if (options.after !== '') refuseMissing(options, ['after']) // the watch would miss deletions
     return new Watch(this.#transport, options).events()
   }
 
@@ -205,18 +212,33 @@ function checkOptions(options, example) {
   }
 }
 
+// Each of these options adds a check to a write.
+const CHECKS = ['compare', 'ifRevision', 'min', 'max', 'idempotencyKey']
+// Without these options, an expiry operation removes the key's expiry.
+const EXPIRIES = ['ttlMs', 'expiresAt']
+
 /**
- * These options add a check. An undefined value usually comes from a failed lookup, as in
- * item?.revision, and ignoring it would silently remove the check.
- * @param {Fields} options
+ * Refuses options that are given without a value. Such a value usually comes from a failed lookup,
+ * as in item?.revision, and ignoring the option would silently change what the call does.
+ * @param {Fields} options @param {string[]} names
  */
-function refuseMissingChecks(options) {
-  for (const name of ['compare', 'ifRevision', 'min', 'max', 'idempotencyKey']) {
+function refuseMissing(options, names) {
+  for (const name of names) {
     if (!(name in options) || !isMissing(options[name])) continue
     if (name === 'ifRevision' && options.ifAbsent) continue
     const advice = name === 'ifRevision' ? '; use ifAbsent for a key that must not exist' : ''
     const value = JSON.stringify(options[name])
     throw new TypeError(`${name} is ${value}: give it a value, or leave it out${advice}`)
+  }
+}
+
+/**
+ * Refuses an undefined prefix, which the default parameter would turn into all keys.
+ * @param {IArguments} given
+ */
+function refuseUndefinedPrefix(given) {
+  if (given.length > 0 && given[0] === undefined) {
+    throw new TypeError("the prefix is undefined: give it a value, or '' for all keys")
   }
 }
 
@@ -264,8 +286,8 @@ class Transport {
   /** @param {string[]} endpoints @param {string | undefined} token @param {number} timeoutMs */
   constructor(endpoints, token, timeoutMs) {
     if (!endpoints.length) throw new TypeError('give an endpoint, such as http://127.0.0.1:8080')
-    if (!(timeoutMs > 0 && timeoutMs <= KEY_LIFETIME_MS)) {
-      throw new RangeError(`timeoutMs must be above 0 and at most ${KEY_LIFETIME_MS}`)
+    if (!(timeoutMs > 0 && timeoutMs <= IDEMPOTENCY_LIFETIME_MS)) {
+      throw new RangeError(`timeoutMs must be above 0 and at most ${IDEMPOTENCY_LIFETIME_MS}`)
     }
     this.#endpoints = [...new Set(endpoints.map(text => parseEndpoint(text, Boolean(token))))]
     this.#preferred = this.#endpoints[0]
@@ -328,7 +350,7 @@ class Attempts {
   failures = []
   timeouts = 0
   // The wall clock keeps running while the machine is suspended.
-  keyDeadline = Date.now() + KEY_LIFETIME_MS
+  repeatDeadline = Date.now() + IDEMPOTENCY_LIFETIME_MS
 
   /** @param {ApiRequest} request @param {number} timeoutMs @param {number} endpoints */
   constructor(request, timeoutMs, endpoints) {
@@ -362,7 +384,7 @@ class Attempts {
     const needed = this.request.write && this.#isNotApplied() ? took + 100 : 0
     if (pause + needed >= this.#timeLeft()) return false
     await sleep(pause, this.request.signal)
-    return this.#timeLeft() > 0 && Date.now() < this.keyDeadline
+    return this.#timeLeft() > 0 && Date.now() < this.repeatDeadline
   }
 
   error() {
@@ -385,7 +407,7 @@ class Attempts {
     const last = this.failures.at(-1)
     if (!last) return !this.request.idempotencyKey
     const recorded = RECORDED.includes(last.code) && this.request.path !== '/v1/txn'
-    if (recorded && Date.now() < this.keyDeadline) return true
+    if (recorded && Date.now() < this.repeatDeadline) return true
     const hasUnseenAttempts = FETCH_MAY_RESEND || this.request.idempotencyKey
     if (hasUnseenAttempts && !this.failures.every(f => INVALID_STATUSES.includes(f.status))) {
       return false
@@ -580,7 +602,7 @@ function sleep(ms, signal) {
 /** @type {(ms: number) => AbortSignal} */
 function abortAfter(ms) {
   // @ts-ignore: TypeScript knows AbortSignal.timeout only from version 4.9
-  return AbortSignal.timeout(Math.ceil(Math.min(ms, KEY_LIFETIME_MS)))
+  return AbortSignal.timeout(Math.ceil(Math.min(ms, IDEMPOTENCY_LIFETIME_MS)))
 }
 
 function randomId() {
@@ -894,7 +916,7 @@ function revisionOf(reply) {
 
 /** @type {(method: string, path: string, options: Fields) => ApiRequest} */
 function writeRequest(method, path, options) {
-  refuseMissingChecks(options)
+  refuseMissing(options, CHECKS)
   const { ifAbsent, ifPresent, ifRevision, ttlMs, idempotencyKey, signal, ...query } = options
   /** @type {Fields} */
   const headers = {}

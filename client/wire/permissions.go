@@ -1,13 +1,37 @@
 package wire
 
-import "strings"
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+)
 
 // Permissions say what a client may do. A prefix stands for all keys that begin with it; "" stands
 // for all keys.
 type Permissions struct {
-	Read  []string `json:"read,omitempty"`
-	Write []string `json:"write,omitempty"` // write permission includes read permission
+	Read  Prefixes `json:"read,omitempty"`
+	Write Prefixes `json:"write,omitempty"` // write permission includes read permission
 	Admin bool     `json:"admin,omitempty"` // everything
+}
+
+// Prefixes is a list of key prefixes.
+type Prefixes []string
+
+// UnmarshalJSON refuses a null element. encoding/json would turn it into "", which stands for all
+// keys, so a variable that the caller forgot to set would grant access to everything.
+func (p *Prefixes) UnmarshalJSON(text []byte) error {
+	var elements []*string
+	if err := json.Unmarshal(text, &elements); err != nil {
+		return err
+	}
+	*p = nil
+	for _, prefix := range elements {
+		if prefix == nil {
+			return errors.New(`a prefix is null: give it a value, or write "" for all keys`)
+		}
+		*p = append(*p, *prefix)
+	}
+	return nil
 }
 
 // MayRead reports whether the client may read all keys that begin with prefix. The argument may

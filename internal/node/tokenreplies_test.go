@@ -48,3 +48,17 @@ func TestRefusalAsksForAToken(t *testing.T) {
 		}
 	})
 }
+
+func TestNullPrefixGrantsNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		secret := access.NewSecret()
+		c := newCluster(t, withTLS(1, withSecrets(secret)))
+		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
+		for _, request := range []string{`{"name":"a","read":[null]}`, `{"name":"b","write":["app:",null]}`} {
+			response, body := c.send(admin, "POST", c.Nodes[0], "/v1/tokens", request)
+			if response.StatusCode != http.StatusBadRequest || !strings.Contains(body, "a prefix is null") {
+				t.Errorf("%s: %d %s", request, response.StatusCode, body)
+			}
+		}
+	})
+}

@@ -102,8 +102,8 @@ class Client:
         self,
         key: Data,
         *,
-        ttl: float | None = None,
-        expires_at: datetime | None = None,
+        ttl: float = OMITTED,
+        expires_at: datetime = OMITTED,
         if_revision: int = OMITTED,
         idempotency_key: str = OMITTED,
     ) -> int | None:
@@ -111,7 +111,8 @@ class Client:
 
         Return the key's new revision, or None if the key is absent.
         """
-        query = _expiry(ttl, expires_at) or {"ttl": "none"}
+        expiry = _expiry(if_given("ttl", ttl), if_given("expires_at", expires_at))
+        query = expiry or {"ttl": "none"}
         request = Request("POST", key_path(key) + "/expiry", query, _condition(if_revision))
         return self._if_found(request.as_write(idempotency_key), read_revision)
 
@@ -201,6 +202,8 @@ class Client:
         A watch that has missed changes yields the event "reset". With `from_now` or `after`, it
         raises NotApplied with the code "watch-gap" instead.
         """
+        if after is None:  # the watch would start over, and miss deletions
+            raise ValueError("after is None: give it a value, or leave it out")
         start = "now" if from_now else None
         query: Query = {"key": key, "prefix": prefix, "from": start, "previous": previous}
         return Watch(self._transport, query, after)

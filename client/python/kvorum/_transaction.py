@@ -59,10 +59,13 @@ class Delete(Operation):
     _op = "delete"
 
 
-class Expire(_Expiring):
+@dataclass(frozen=True, kw_only=True)
+class Expire(Operation):
     """Set or remove the expiry of a key, if it is there."""
 
     _op = "expiry"
+    ttl: float = OMITTED
+    expires_at: datetime = OMITTED
 
 
 @dataclass(frozen=True)
@@ -135,7 +138,7 @@ def transact(
 def _encode(step: Compare | Operation) -> Json:
     fields: Json = {"op": step._op} if isinstance(step, Operation) else {}
     for name, value in vars(step).items():
-        if name in ("by", "min", "max"):
+        if name in ("by", "min", "max") or isinstance(step, Expire):
             value = if_given(name, value)
         if value is None:
             continue

@@ -23,7 +23,7 @@ Query = Mapping[str, Data | int | None]
 # Times are in seconds.
 FIRST_ATTEMPT_TIMEOUT = 2.0
 MAX_SILENCE = 15.0  # a node answers, or sends a heartbeat, within 10 s
-KEY_LIFETIME = 100.0  # nodes keep an idempotency key for at least 120 s
+IDEMPOTENCY_LIFETIME = 100.0  # nodes keep an idempotency key for at least 120 s
 
 # Nodes record these refusals of a single write under its idempotency key, so they cover all
 # attempts.
@@ -87,7 +87,7 @@ class Attempts:
         self._endpoints = endpoints
         self._deadline = time.monotonic() + timeout
         # Use the wall clock, because the monotonic clock may stop while this machine is suspended.
-        self._key_deadline = time.time() + KEY_LIFETIME
+        self._repeat_deadline = time.time() + IDEMPOTENCY_LIFETIME
         self._failures: list[Failure] = []
         self._timeouts = 0
 
@@ -117,7 +117,7 @@ class Attempts:
             return False
         if (self._request.stop or threading.Event()).wait(pause):
             return False
-        return self._time_left() > 0 and time.time() < self._key_deadline
+        return self._time_left() > 0 and time.time() < self._repeat_deadline
 
     def error(self) -> KvorumError:
         reason = next((f for f in reversed(self._failures) if f.status), self._failures[-1])
@@ -135,7 +135,7 @@ class Attempts:
     def _is_not_applied(self) -> bool:
         last = self._failures[-1]
         recorded = last.code in RECORDED and self._request.path != "/v1/txn"
-        if recorded and time.time() < self._key_deadline:
+        if recorded and time.time() < self._repeat_deadline:
             return True
         if self._request.idempotency_key and last.status not in INVALID_STATUSES:
             return False  # an earlier call may have sent the same write
@@ -150,8 +150,8 @@ class Transport:
     ) -> None:
         if not endpoints:
             raise ValueError("give at least one endpoint, such as http://127.0.0.1:8080")
-        if not 0 < timeout <= KEY_LIFETIME:
-            raise ValueError(f"timeout must be above 0 and at most {KEY_LIFETIME:g} seconds")
+        if not 0 < timeout <= IDEMPOTENCY_LIFETIME:
+            raise ValueError(f"timeout must be above 0 and at most {IDEMPOTENCY_LIFETIME:g} seconds")
         urls = (parse_endpoint(text, bool(token)) for text in endpoints)
         self._endpoints = list({url.netloc: url for url in urls}.values())
         self._preferred = 0

@@ -46,7 +46,7 @@ def option(name, value):
         case "expiresAt":
             value = datetime.fromisoformat(value)
         case _ if name.endswith("Ms"):
-            name, value = name[:-2], value / 1000
+            name, value = name[:-2], value and value / 1000
     return re.sub("[A-Z]", r"_\g<0>", name).lower(), value
 
 
