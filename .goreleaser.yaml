@@ -2,6 +2,10 @@
 version: 2
 project_name: kvorum
 
+# The Go client is a module with tags of its own.
+git:
+  ignore_tags: ["client/*"]
+
 snapshot:
   version_template: "{{ incminor .Version }}-dev.{{ .CommitTimestamp }}"
 

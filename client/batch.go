@@ -40,7 +40,7 @@ func (c *Client) Batch(
 	}
 	given := operations
 	if c.config.AutoIdempotency {
-		operations = withKeys(operations)
+		operations = withIdempotencyKeys(operations)
 	}
 	body, err := encodeBatch(operations)
 	if err != nil {
@@ -219,7 +219,7 @@ func encodeLargeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-func withKeys(operations []wire.BatchOperation) []wire.BatchOperation {
+func withIdempotencyKeys(operations []wire.BatchOperation) []wire.BatchOperation {
 	keyed := append([]wire.BatchOperation(nil), operations...)
 	for i := range keyed {
 		if keyed[i].Op != "get" && keyed[i].IdempotencyKey == "" {

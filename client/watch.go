@@ -88,7 +88,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 					Operation: "watch",
 					Outcome:   wire.NotApplied,
 					Code:      wire.CodeWatchGap,
-					Detail:    "the connection broke before all present keys had arrived: begin anew",
+					Detail:    "the connection broke before all current keys had arrived: start a new watch",
 					Err:       err,
 				}
 				return nil

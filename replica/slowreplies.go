@@ -22,7 +22,7 @@ import (
 // lose their views and end with an error. The value of a single get is charged as a whole. If it
 // does not fit, the connection is closed.
 type slowReplies struct {
-	present func() *store.View
+	current func() *store.View
 	budget  *budget.Budget
 
 	mu struct {
@@ -55,8 +55,8 @@ type slowReply struct {
 	cut    bool           // checkValue has set a write deadline in the past, for lack of memory
 }
 
-func newSlowReplies(b *budget.Budget, present func() *store.View) *slowReplies {
-	s := &slowReplies{present: present, budget: b}
+func newSlowReplies(b *budget.Budget, current func() *store.View) *slowReplies {
+	s := &slowReplies{current: current, budget: b}
 	s.mu.views = b.Holder()
 	return s
 }
@@ -109,7 +109,7 @@ func (s *slowReplies) check() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.compact()
-	now := s.present()          // called under mu, so it is newer than the views of all replies
+	now := s.current()          // called under mu, so it is newer than the views of all replies
 	var listings, batches int64 // bytes that the newer replies keep
 	for _, r := range slices.Backward(s.mu.replies) {
 		if r.w != nil {
@@ -153,7 +153,7 @@ func (s *slowReplies) measureListings() map[*slowReply]int64 {
 		}
 	}
 	s.mu.Unlock()
-	bytes, newer := map[*slowReply]int64{}, s.present()
+	bytes, newer := map[*slowReply]int64{}, s.current()
 	for _, l := range slices.Backward(listings) {
 		bytes[l.reply], newer = int64(l.oldRows.Bytes(newer)), l.view
 	}

@@ -343,13 +343,13 @@ func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
 	case store.Expired:
 		change.Kind = "expired"
 	}
-	if row, present := c.Row(); present {
+	if row, current := c.Row(); current {
 		change.Revision, change.Value, change.Deadline = uint64(row.Revision), row.Value, row.Deadline
 		if row.Expires > 0 {
 			change.TTL = uint64(w.controller.ExpiresIn(row.Expires).Milliseconds())
 		}
 	}
-	if before, present := c.Before(); present && withPrevious {
+	if before, current := c.Before(); current && withPrevious {
 		change.PreviousValue, change.PreviousRevision = before.Value, uint64(before.Revision)
 	}
 	return change

@@ -49,8 +49,8 @@ func (st *state) changeTable(c *Command) Result {
 // init sets the identity of the state machine and the buckets that it initially owns. Only the
 // first init has an effect.
 func (m *StateMachine) init(id *Identity) Code {
-	if present := m.state.identity; present != nil {
-		if *id == *present {
+	if current := m.state.identity; current != nil {
+		if *id == *current {
 			return OK
 		}
 		return IdentityMismatch
@@ -179,14 +179,14 @@ func (m *StateMachine) remove(slot Slot, key []byte, why ChangeKind) {
 
 // holds reports whether the command's condition holds for the key's current row, which is nil if
 // the key is absent.
-func (c *Command) holds(present row) bool {
+func (c *Command) holds(current row) bool {
 	switch c.Condition {
 	case IfAbsent:
-		return present == nil
+		return current == nil
 	case IfPresent:
-		return present != nil
+		return current != nil
 	case IfRevision:
-		return present != nil && present.revision() == c.Revision
+		return current != nil && current.revision() == c.Revision
 	}
 	return true
 }

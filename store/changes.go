@@ -65,7 +65,7 @@ func (c *Change) dropOldValue() {
 // Bytes returns the size of the change, as counted against the limit set by
 // StateMachine.KeepChanges.
 func (c *Change) Bytes() uint64 {
-	if c.Kind != Stored { // for a removal, row and before are the same row
+	if c.Kind != Stored { // a removal holds only the removed row, in both c.row and c.before
 		return changeOverhead + uint64(len(c.row))
 	}
 	return changeOverhead + uint64(len(c.row)+len(c.before))

@@ -41,21 +41,21 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	if c.Kind == CommandPut && c.Condition == Always {
 		return Result{}, false
 	}
-	present := slot.rows.get(c.Key)
+	current := slot.rows.get(c.Key)
 	switch {
-	case !c.holds(present):
+	case !c.holds(current):
 		r.Code = PreconditionFailed
-		if present != nil {
-			r.Revision = present.revision()
+		if current != nil {
+			r.Revision = current.revision()
 		}
 	case c.Kind == CommandIncrement:
-		if _, r.Code = c.sum(present); r.Code == Incremented {
+		if _, r.Code = c.sum(current); r.Code == Incremented {
 			return Result{}, false
 		}
-		if present != nil {
-			r.Revision = present.revision()
+		if current != nil {
+			r.Revision = current.revision()
 		}
-	case c.Kind != CommandPut && present == nil:
+	case c.Kind != CommandPut && current == nil:
 		r.Code = NotFound
 	default:
 		return Result{}, false
@@ -76,7 +76,7 @@ func (s *slotContent) dryRunRepetition(c *Command, r Result, inherited uint64) (
 	if c.Number > 0 {
 		check = c.Number<<checkBits | check>>(64-checkBits)
 	}
-	if first.check() == check && (first.share() == sequenced) == (c.Number > 0) {
+	if first.check() == check && (first.quota() == sequenced) == (c.Number > 0) {
 		return first.replay(r, inherited), !first.code().Applied()
 	}
 	r.Code = c.checkNumber(first)
@@ -109,8 +109,8 @@ func (v *View) dryRunRegistration(c *Command) (Result, bool) {
 	case c.Shard >= v.table.next():
 		r.Code = IdentityMismatch
 	default:
-		present, known := v.table.Shards[c.Shard]
-		return r, known && slices.Equal(present, c.Members)
+		current, known := v.table.Shards[c.Shard]
+		return r, known && slices.Equal(current, c.Members)
 	}
 	return r, true
 }

@@ -18,11 +18,11 @@ func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 		r.Code = IdempotencyGap
 		return r
 	case first == nil:
-		if !m.makeSpace(r.Slot, c.Share()) {
+		if !m.makeSpace(r.Slot, c.Quota()) {
 			r.Code = IdempotencyFull
 			return r
 		}
-	case first.check() == check && (first.share() == sequenced) == (c.Number > 0):
+	case first.check() == check && (first.quota() == sequenced) == (c.Number > 0):
 		return first.replay(r, m.state.inherited)
 	default:
 		if r.Code = c.checkNumber(first); r.Code != 0 {
@@ -34,7 +34,7 @@ func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 	if at.index += m.state.inherited; r.Code == Incremented {
 		at.index, at.term = uint64(r.Number), 0
 	}
-	m.saveIdempotencyRow(r.Slot, first, appendIdempotencyRow(m.rowBuffer[:0], key, check, c.Share(), &r, at, m.clock))
+	m.saveIdempotencyRow(r.Slot, first, appendIdempotencyRow(m.rowBuffer[:0], key, check, c.Quota(), &r, at, m.clock))
 	return r
 }
 
@@ -58,7 +58,7 @@ func (m *StateMachine) replayOrRefuse(c *Command, refusal Result) Result {
 // way (KIP-98). Command.After detects that an earlier write was lost.
 func (c *Command) checkNumber(last idempotencyRow) Code {
 	switch {
-	case c.Number == 0 || last.share() != sequenced || c.Number == last.number():
+	case c.Number == 0 || last.quota() != sequenced || c.Number == last.number():
 		return IdempotencyMismatch
 	case c.Number < last.number():
 		return IdempotencyPassed

@@ -28,7 +28,7 @@ type idempotencyRow []byte
 const idempotencyRowSize = 45
 
 const (
-	shareShift = 6 // the Share is stored in the top two bits of the byte that holds the code
+	quotaShift = 6 // the Quota is stored in the top two bits of the byte that holds the code
 	checkBits  = 24
 	// MaxNumber is the highest sequence number of a write.
 	MaxNumber = 1<<(64-checkBits) - 1
@@ -41,10 +41,10 @@ const (
 func idempotencyHash(idempotencyKey string) uint64 { return xxh3.HashString(idempotencyKey) }
 
 // appendIdempotencyRow appends the row of a write with result r, executed at a position of the log.
-func appendIdempotencyRow(b []byte, key, check uint64, of Share, r *Result, at position, clock uint64) idempotencyRow {
+func appendIdempotencyRow(b []byte, key, check uint64, of Quota, r *Result, at position, clock uint64) idempotencyRow {
 	b = binary.BigEndian.AppendUint64(b, key)
 	b = binary.BigEndian.AppendUint64(b, check)
-	b = append(b, byte(of)<<shareShift|byte(r.Code))
+	b = append(b, byte(of)<<quotaShift|byte(r.Code))
 	b = binary.BigEndian.AppendUint64(b, uint64(r.Revision))
 	b = binary.BigEndian.AppendUint64(b, at.index)
 	b = binary.BigEndian.AppendUint32(b, uint32(min(at.term, math.MaxUint32)))
@@ -55,8 +55,8 @@ func appendIdempotencyRow(b []byte, key, check uint64, of Share, r *Result, at p
 func (o idempotencyRow) key() uint64        { return binary.BigEndian.Uint64(o) }
 func (o idempotencyRow) check() uint64      { return binary.BigEndian.Uint64(o[8:]) }
 func (o idempotencyRow) number() uint64     { return o.check() >> checkBits }
-func (o idempotencyRow) share() Share       { return Share(o[16] >> shareShift) }
-func (o idempotencyRow) code() Code         { return Code(o[16] & (1<<shareShift - 1)) }
+func (o idempotencyRow) quota() Quota       { return Quota(o[16] >> quotaShift) }
+func (o idempotencyRow) code() Code         { return Code(o[16] & (1<<quotaShift - 1)) }
 func (o idempotencyRow) revision() Revision { return Revision(binary.BigEndian.Uint64(o[17:])) }
 func (o idempotencyRow) index() uint64      { return binary.BigEndian.Uint64(o[25:]) }
 func (o idempotencyRow) term() uint64       { return uint64(binary.BigEndian.Uint32(o[33:])) }
@@ -77,7 +77,7 @@ func (o idempotencyRow) entry(inherited uint64) (index, term uint64) {
 func (o idempotencyRow) valid() bool {
 	known := (o.code() >= Created && o.code() <= PreconditionFailed) ||
 		(o.code() >= Incremented && o.code() <= ExecutedElse) || o.code() == ReadsTooMuch
-	return known && o.share() < Shares && (o.share() != sequenced || o.number() > 0)
+	return known && o.quota() < Quotas && (o.quota() != sequenced || o.number() > 0)
 }
 
 // IdempotencyRow is the stored result of the first request with a given idempotency key in one
@@ -99,7 +99,7 @@ func (o idempotencyRow) public(s Slot, inherited uint64) IdempotencyRow {
 	} else {
 		row.Index, row.Term = o.entry(inherited)
 	}
-	if o.share() == sequenced {
+	if o.quota() == sequenced {
 		row.Number = o.number()
 	}
 	return row

@@ -15,21 +15,21 @@ const (
 	IdempotencyFloor    = 2 * 60 * 1000
 )
 
-// Share identifies one of the quotas into which the memory for idempotency rows is divided. Each
+// Quota identifies one of the quotas into which the memory for idempotency rows is divided. Each
 // kind of write has its own quota, so that many writes of one kind cannot block the other kinds.
 // The numbers are part of the format.
-type Share uint8
+type Quota uint8
 
 const (
-	single    Share = 0 // writes that were sent alone
-	batched   Share = 1 // writes sent together in one request, which can arrive at a much higher rate
-	sequenced Share = 2 // writes with sequence numbers, which need only one row per idempotency key
-	// Shares is the number of quotas.
-	Shares = 3
+	single    Quota = 0 // writes that were sent alone
+	batched   Quota = 1 // writes sent together in one request, which can arrive at a much higher rate
+	sequenced Quota = 2 // writes with sequence numbers, which need only one row per idempotency key
+	// Quotas is the number of quotas.
+	Quotas = 3
 )
 
-// Share returns the quota against which the idempotency row of this write is counted.
-func (c *Command) Share() Share {
+// Quota returns the quota against which the idempotency row of this write is counted.
+func (c *Command) Quota() Quota {
 	switch {
 	case c.Number > 0:
 		return sequenced
@@ -41,8 +41,8 @@ func (c *Command) Share() Share {
 
 // limit returns the maximum number of rows in this quota, over all slots of a shard that has the
 // given number of bytes for idempotency rows.
-func (of Share) limit(bytes uint64) uint64 {
-	return bytes / IdempotencyRowBytes * [Shares]uint64{single: 10, batched: 4, sequenced: 2}[of] / 16
+func (of Quota) limit(bytes uint64) uint64 {
+	return bytes / IdempotencyRowBytes * [Quotas]uint64{single: 10, batched: 4, sequenced: 2}[of] / 16
 }
 
 // period is the resolution of the age of a row, in elapsed time. Rows of one period are removed
@@ -58,8 +58,8 @@ func before(now uint32, age uint32) uint32 { return now - min(now, age/period) }
 // idempotencyUsage counts the idempotency rows. Snapshots do not contain it, as it follows from the
 // rows.
 type idempotencyUsage struct {
-	rows  [Shares]uint64 // of all slots
-	slots [SlotCount][Shares]slotUsage
+	rows  [Quotas]uint64 // of all slots
+	slots [SlotCount][Quotas]slotUsage
 }
 
 type slotUsage struct {
@@ -82,7 +82,7 @@ func (r *idempotencyUsage) clear(s Slot) {
 	for of, counts := range r.slots[s] {
 		r.rows[of] -= counts.rows
 	}
-	r.slots[s] = [Shares]slotUsage{}
+	r.slots[s] = [Quotas]slotUsage{}
 }
 
 func (r *idempotencyUsage) clone() idempotencyUsage {
@@ -98,8 +98,8 @@ func (r *idempotencyUsage) clone() idempotencyUsage {
 func (a periodCount) compare(period uint32) int { return cmp.Compare(a.period, period) }
 
 func (r *idempotencyUsage) add(s Slot, o idempotencyRow) {
-	r.rows[o.share()]++
-	in := &r.slots[s][o.share()]
+	r.rows[o.quota()]++
+	in := &r.slots[s][o.quota()]
 	in.rows++
 	i, found := slices.BinarySearchFunc(in.ages, o.period(), periodCount.compare)
 	if !found {
@@ -109,8 +109,8 @@ func (r *idempotencyUsage) add(s Slot, o idempotencyRow) {
 }
 
 func (r *idempotencyUsage) take(s Slot, o idempotencyRow) {
-	r.rows[o.share()]--
-	in := &r.slots[s][o.share()]
+	r.rows[o.quota()]--
+	in := &r.slots[s][o.quota()]
 	in.rows--
 	i, _ := slices.BinarySearchFunc(in.ages, o.period(), periodCount.compare)
 	if in.ages[i].rows--; in.ages[i].rows == 0 {
@@ -119,7 +119,7 @@ func (r *idempotencyUsage) take(s Slot, o idempotencyRow) {
 }
 
 // forget subtracts all rows of the periods before end and returns their number.
-func (r *idempotencyUsage) forget(s Slot, of Share, end uint32) (gone uint64) {
+func (r *idempotencyUsage) forget(s Slot, of Quota, end uint32) (gone uint64) {
 	in := &r.slots[s][of]
 	n := 0
 	for ; n < len(in.ages) && in.ages[n].period < end; n++ {
@@ -139,14 +139,14 @@ const slotThreshold = 8
 // space in the whole quota. So heavy writing to a few slots can use most of the space but never all
 // of it, and writes to other slots continue. The method comes from the shared buffers of network
 // switches (Choudhury and Hahne, Dynamic Queue Length Thresholds, 1998).
-func (r *idempotencyUsage) fits(s Slot, of Share, limit uint64) bool {
+func (r *idempotencyUsage) fits(s Slot, of Quota, limit uint64) bool {
 	free := limit - min(limit, r.rows[of])
 	return r.slots[s][of].rows < slotThreshold*free
 }
 
 // oldest returns the first period such that the periods before it contain at least a sixteenth of
 // the slot's rows in the given quota.
-func (r *idempotencyUsage) oldest(s Slot, of Share) (end uint32) {
+func (r *idempotencyUsage) oldest(s Slot, of Quota) (end uint32) {
 	in, sum := &r.slots[s][of], uint64(0)
 	for _, a := range in.ages {
 		if end, sum = a.period+1, sum+uint64(a.rows); sum >= in.rows/16 {
@@ -159,7 +159,7 @@ func (r *idempotencyUsage) oldest(s Slot, of Share) (end uint32) {
 // makeSpace reports whether slot s may have one more row in the given quota, and removes old rows
 // if necessary. It first removes the rows of all slots that are older than IdempotencyLifetime, and
 // then the oldest rows of s, if they are older than IdempotencyFloor.
-func (m *StateMachine) makeSpace(s Slot, of Share) bool {
+func (m *StateMachine) makeSpace(s Slot, of Quota) bool {
 	r, now := &m.state.usage, periodOf(m.state.time)
 	limit := of.limit(m.state.identity.IdempotencyBytes)
 	if r.fits(s, of, limit) {
@@ -178,14 +178,14 @@ func (m *StateMachine) makeSpace(s Slot, of Share) bool {
 // end. It has to read every idempotency row of the slot, at about 50 ns each. That cost is
 // amortized: rows past their lifetime are removed at most once per period, and younger rows are
 // removed a sixteenth at a time.
-func (m *StateMachine) forget(s Slot, of Share, end uint32) {
+func (m *StateMachine) forget(s Slot, of Quota, end uint32) {
 	gone := m.state.usage.forget(s, of, end)
 	if gone == 0 {
 		return
 	}
 	slot, digests := m.touch(s), sum{}
 	slot.idempotencyRows.remove(func(o idempotencyRow) bool {
-		if o.share() != of || o.period() >= end {
+		if o.quota() != of || o.period() >= end {
 			return false
 		}
 		digests = digests.plus(idempotencyRowSum(s, o))

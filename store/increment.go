@@ -9,17 +9,17 @@ type Bounds struct{ Min, Max int64 }
 func (b *Bounds) allow(sum int64) bool { return b == nil || (b.Min <= sum && sum <= b.Max) }
 
 // numberIn returns the decimal number in a row. An absent row, nil, counts as 0.
-func numberIn(present row) (number int64, isNumber bool) {
-	if present == nil {
+func numberIn(current row) (number int64, isNumber bool) {
+	if current == nil {
 		return 0, true
 	}
-	number, err := strconv.ParseInt(string(present.value()), 10, 64)
+	number, err := strconv.ParseInt(string(current.value()), 10, 64)
 	return number, err == nil
 }
 
 // sum adds c.Step to the number in the row.
-func (c *Command) sum(present row) (int64, Code) {
-	number, isNumber := numberIn(present)
+func (c *Command) sum(current row) (int64, Code) {
+	number, isNumber := numberIn(current)
 	if !isNumber {
 		return 0, NotANumber
 	}
@@ -31,12 +31,12 @@ func (c *Command) sum(present row) (int64, Code) {
 }
 
 // increment executes CommandIncrement. An existing row keeps its expiry.
-func (m *StateMachine) increment(c *Command, r *Result, present row) {
+func (m *StateMachine) increment(c *Command, r *Result, current row) {
 	expires := m.state.expiryFor(c)
-	if present != nil {
-		r.Revision, expires = present.revision(), present.expires()
+	if current != nil {
+		r.Revision, expires = current.revision(), current.expires()
 	}
-	if r.Number, r.Code = c.sum(present); r.Code == Incremented {
+	if r.Number, r.Code = c.sum(current); r.Code == Incremented {
 		m.store(c, r, strconv.AppendInt(nil, r.Number, 10), expires)
 		r.Code = Incremented
 	}

@@ -138,8 +138,8 @@ func (st *state) removeFrom(tree *rowTree, s *slotContent, key []byte) {
 // lock locks a key. Its row does not expire until unlock.
 func (m *StateMachine) lock(slot Slot, key []byte, l *lockValue) {
 	s := m.touch(slot)
-	if present := s.rows.get(key); present != nil && present.isExpiring() {
-		s.removeExpiry(present)
+	if current := s.rows.get(key); current != nil && current.isExpiring() {
+		s.removeExpiry(current)
 	}
 	m.state.addTo(&s.locks, s, newRowOf(hashLock, key, l.encode(), 0, 0, m.state.time, 0))
 	m.state.locks++
@@ -149,8 +149,8 @@ func (m *StateMachine) unlock(slot Slot, key []byte) {
 	s := m.touch(slot)
 	m.state.removeFrom(&s.locks, s, key)
 	m.state.locks--
-	if present := s.rows.get(key); present != nil && present.isExpiring() {
-		m.state.addExpiry(s, present)
+	if current := s.rows.get(key); current != nil && current.isExpiring() {
+		m.state.addExpiry(s, current)
 	}
 }
 

@@ -51,11 +51,11 @@ func (c *Command) restoring(restore restoreState, s *slotContent) Code {
 	if !restore.isOpen || restore.from != c.BaseRevision || c.Revision == 0 || c.Revision > c.BaseRevision {
 		return RestoreConflict
 	}
-	present := s.rows.get(c.Key)
+	current := s.rows.get(c.Key)
 	switch {
-	case present == nil:
+	case current == nil:
 		return Created
-	case present.revision() == c.Revision && bytes.Equal(present.value(), c.Value):
+	case current.revision() == c.Revision && bytes.Equal(current.value(), c.Value):
 		return OK
 	}
 	return RestoreConflict

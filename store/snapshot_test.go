@@ -173,7 +173,7 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 			m.state.identity = &Identity{Cluster: "c", ShardCount: 2, SlotFunction: 7}
 		},
 		"idempotency row of no share": func(m *StateMachine) {
-			m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))[16] |= 3 << shareShift
+			m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))[16] |= 3 << quotaShift
 		},
 		"idempotency rows out of order": func(m *StateMachine) {
 			o := m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))

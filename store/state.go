@@ -39,10 +39,12 @@ type state struct {
 	identity  *Identity // nil before the first init; never changes afterwards
 	epoch     Epoch
 	ownership *Ownership
-	// hiddenUpTo is the wall-clock time of the last entry if that entry left due rows hidden
-	// instead of removing them, and 0 otherwise. See deadline.go.
+	// One entry removes only a limited number of expired rows. If more rows have passed their
+	// deadline (expires_at), they stay in memory but are hidden from readers. hiddenUpTo is then
+	// the wall-clock time of the last entry, and otherwise 0. See deadline.go.
 	hiddenUpTo uint64
 	// nextDeadline is a lower bound for the deadlines of all unlocked rows, including hidden rows.
+	// A row that a transaction has locked does not expire.
 	nextDeadline uint64
 	// nextExpiry is a lower bound for the time at which the next time to live ends. See
 	// StateMachine.expire.

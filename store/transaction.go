@@ -123,21 +123,21 @@ func (t *Transaction) keys(f func(key []byte)) {
 	t.commands(func(c *Command) { f(c.Key) })
 }
 
-func (c *Comparison) holds(present row) bool {
+func (c *Comparison) holds(current row) bool {
 	switch c.Kind {
 	case IsAbsent:
-		return present == nil
+		return current == nil
 	case IsPresent:
-		return present != nil
+		return current != nil
 	case HasValue:
-		return present != nil && string(present.value()) == string(c.Value)
+		return current != nil && string(current.value()) == string(c.Value)
 	case AtRevision:
-		return present != nil && present.revision() == c.Revision
+		return current != nil && current.revision() == c.Revision
 	case IsGreater:
-		number, isNumber := numberIn(present)
+		number, isNumber := numberIn(current)
 		return isNumber && number > c.Number
 	case IsLess:
-		number, isNumber := numberIn(present)
+		number, isNumber := numberIn(current)
 		return isNumber && number < c.Number
 	}
 	return false

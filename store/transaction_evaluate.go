@@ -40,8 +40,8 @@ func inspect(find rowFinder, t *Transaction) (Code, *TransactionResult) {
 		return ReadsTooMuch, nil
 	}
 	t.keys(func(key []byte) {
-		if present := find(key); present != nil {
-			_, deadline := splitExpiry(present.expires())
+		if current := find(key); current != nil {
+			_, deadline := splitExpiry(current.expires())
 			found.FirstDeadline = EarlierDeadline(found.FirstDeadline, deadline)
 		}
 	})
@@ -86,17 +86,17 @@ func (t *Transaction) UsedKeys() (keys [][]byte) {
 // expected returns the result that an operation would have now, without executing it.
 func expected(find rowFinder, c *Command) OperationResult {
 	o := OperationResult{Result: Result{Code: OK, Slot: SlotOf(c.Key)}}
-	present := find(c.Key)
+	current := find(c.Key)
 	switch {
 	case c.Kind == CommandIncrement:
-		o.Number, o.Code = c.sum(present)
-	case c.Kind == CommandPut && present == nil:
+		o.Number, o.Code = c.sum(current)
+	case c.Kind == CommandPut && current == nil:
 		o.Code = Created
-	case c.Kind == CommandGet && present == nil:
+	case c.Kind == CommandGet && current == nil:
 	case c.Kind == CommandGet:
-		row := present.public()
+		row := current.public()
 		o.Row = &row
-	case present == nil:
+	case current == nil:
 		o.Code = NotFound
 	case c.Kind == CommandDelete:
 		o.Code = Deleted

@@ -262,13 +262,13 @@ func (l *Lock) Release(ctx context.Context) error {
 		case !errors.Is(err, client.ErrPreconditionFailed) && !errors.Is(err, client.ErrUnknownOutcome):
 			return err
 		}
-		present, failed := l.look(ctx) // a renewal whose reply was lost may have changed the revision
+		current, failed := l.look(ctx) // a renewal whose reply was lost may have changed the revision
 		if errors.Is(failed, errLost) {
 			return nil
 		}
 		if failed != nil {
 			return errors.Join(err, failed)
 		}
-		revision = present
+		revision = current
 	}
 }

@@ -58,7 +58,7 @@ type BatchOperation struct {
 	// Min and Max, if not nil, are the lowest and the highest sum that an increment may store. An
 	// increment outside these bounds is refused with CodeNumberRange.
 	Min, Max       *int64
-	IdempotencyKey string
+	IdempotencyKey string // "" means that the write has no idempotency key
 	// IdempotencyNumber lets a sequence of writes share one IdempotencyKey. Each write has a higher
 	// number than the previous write, from 1 to MaxIdempotencyNumber. 0 means that the write is not
 	// part of a sequence. See openapi.yaml.

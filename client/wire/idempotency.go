@@ -35,10 +35,10 @@ func ParseIdempotencyKey(value string) (string, error) {
 	case value == "":
 		return "", errors.New("the Idempotency-Key is empty: give one of your own, or leave the header out")
 	case quoted && strings.Contains(key, `\`):
-		return "", errors.New(`a quoted Idempotency-Key takes no backslash: use another key`)
+		return "", errors.New(`a quoted Idempotency-Key takes no backslash: use another idempotency key`)
 	case !quoted && strings.Contains(key, ","): // a proxy may join two header lines with a comma
-		return "", errors.New("the Idempotency-Key has a comma, which separates two keys: send one; " +
-			"a key with a comma goes in double quotes")
+		return "", errors.New("the Idempotency-Key has a comma, which separates two values: send only one; " +
+			"put an idempotency key that contains a comma in double quotes")
 	}
 	return key, CheckIdempotencyKey(key)
 }

@@ -1853,7 +1853,7 @@ components:
               stale_join: {type: array, items: {type: string}, description: 'The addresses in the --join flag of the node that belong to founding nodes which have since left the cluster'}
         shards:
           type: array
-          description: The shards that have a leader
+          description: All shards. A shard without a leader has no size and no load
           items:
             type: object
             additionalProperties: false

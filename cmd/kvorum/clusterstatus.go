@@ -171,9 +171,9 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 
 // percentText formats a fraction as a percentage. It never rounds a positive fraction to 0, because
 // a few buckets of one slot can hold most of the keys.
-func percentText(share float64) string {
-	if 0 < share && share < 0.01 {
+func percentText(fraction float64) string {
+	if 0 < fraction && fraction < 0.01 {
 		return "<1 %"
 	}
-	return fmt.Sprintf("%.0f %%", 100*share)
+	return fmt.Sprintf("%.0f %%", 100*fraction)
 }

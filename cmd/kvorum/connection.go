@@ -143,18 +143,18 @@ func (v valueArgument) read(p *program) ([]byte, error) {
 
 // writing holds the flags of all writes.
 type writing struct {
-	IfRevision     *uint64  `placeholder:"N" help:"Only if the key is at this revision."`
-	IdempotencyKey givenKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes (two under heavy load). Default: a random idempotency key."`
+	IfRevision     *uint64             `placeholder:"N" help:"Only if the key is at this revision."`
+	IdempotencyKey givenIdempotencyKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes (two under heavy load). Default: a random idempotency key."`
 }
 
-// givenKey is an idempotency key from the command line. An empty value is rejected, because it
-// usually comes from a shell variable that was never set. If a random idempotency key were used
-// instead, repeating the command would execute the write again.
-type givenKey string
+// givenIdempotencyKey is an idempotency key from the command line. An empty value is rejected,
+// because it usually comes from a shell variable that was never set. If a random idempotency key
+// were used instead, repeating the command would execute the write again.
+type givenIdempotencyKey string
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (k *givenKey) UnmarshalText(text []byte) error {
-	*k = givenKey(text)
+func (k *givenIdempotencyKey) UnmarshalText(text []byte) error {
+	*k = givenIdempotencyKey(text)
 	return wire.CheckIdempotencyKey(string(text))
 }
 

@@ -71,12 +71,12 @@ func (m *plainMeter) Show(stored, offset int64) {
 		return
 	}
 	m.last = time.Now()
-	share := ""
+	ofTotal := ""
 	if m.size > 0 {
-		share = fmt.Sprintf(" of %s (%d %%)", byteSize(m.size), min(100, 100*offset/m.size))
+		ofTotal = fmt.Sprintf(" of %s (%d %%)", byteSize(m.size), min(100, 100*offset/m.size))
 	}
 	fmt.Fprintf(m.progress, "%d %s, %s%s after %s\n",
-		stored, m.done, byteSize(offset), share, time.Since(m.started).Round(time.Second))
+		stored, m.done, byteSize(offset), ofTotal, time.Since(m.started).Round(time.Second))
 }
 
 func (m *plainMeter) Say(text string) { fmt.Fprintln(m.w, text) }

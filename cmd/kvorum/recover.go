@@ -77,7 +77,8 @@ func (c *recoverCmd) checkOutputIsOutside() error {
 		above, _ := os.Stat(parent) // after an error, SameFile returns false
 		for _, directory := range c.Directories {
 			if data, _ := os.Stat(directory); os.SameFile(above, data) {
-				return cli.Usagef("--output is inside the data directory %s, which must not change: name another place",
+				return cli.Usagef(
+					"--output is inside the data directory %s, which must not change: name a file outside it",
 					directory)
 			}
 		}

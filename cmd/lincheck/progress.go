@@ -37,7 +37,7 @@ func (p *progress) update(now linearizability.Progress) {
 	}
 	p.bar.Describe(fmt.Sprintf("%d of %d keys, %d in violation, %d undecided",
 		now.Keys, now.TotalKeys, now.Violations, now.Undecided))
-	_ = p.bar.Set(now.Operations) // the check goes on without the bar
+	_ = p.bar.Set(now.Operations) // the check continues without the bar
 }
 
 func (p *progress) finish() {

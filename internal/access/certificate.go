@@ -16,7 +16,7 @@ import (
 // disk.
 type Certificate struct {
 	file, keyFile, authorityFile string
-	present                      atomic.Pointer[loadedCertificate]
+	current                      atomic.Pointer[loadedCertificate]
 }
 
 type loadedCertificate struct {
@@ -42,7 +42,7 @@ func (c *Certificate) Reload() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("certificate %s with key %s: %w", c.file, c.keyFile, err)
 	}
-	if old := c.present.Load(); old != nil {
+	if old := c.current.Load(); old != nil {
 		if slices.EqualFunc(old.chain, next.chain, (*x509.Certificate).Equal) &&
 			old.authorities.Equal(next.authorities) {
 			return false, nil
@@ -51,7 +51,7 @@ func (c *Certificate) Reload() (changed bool, err error) {
 			return false, err
 		}
 	}
-	c.present.Store(next)
+	c.current.Store(next)
 	return true, nil
 }
 
@@ -74,15 +74,15 @@ func (c *Certificate) read() (*loadedCertificate, error) {
 
 // Get returns the current certificate, for tls.Config.GetCertificate. It never fails.
 func (c *Certificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	return &c.present.Load().pair, nil
+	return &c.current.Load().pair, nil
 }
 
 // Expires returns the time at which the current certificate expires.
-func (c *Certificate) Expires() time.Time { return c.present.Load().chain[0].NotAfter }
+func (c *Certificate) Expires() time.Time { return c.current.Load().chain[0].NotAfter }
 
 // Check returns an error if the certificate is not valid at the current time, or if an authority
 // file is configured and none of its authorities has signed the certificate.
-func (c *Certificate) Check() error { return c.check(c.present.Load()) }
+func (c *Certificate) Check() error { return c.check(c.current.Load()) }
 
 func (c *Certificate) check(l *loadedCertificate) error {
 	if own, now := l.chain[0], time.Now(); now.Before(own.NotBefore) || now.After(own.NotAfter) {
@@ -100,7 +100,7 @@ func (c *Certificate) check(l *loadedCertificate) error {
 
 // Verify returns an error unless one of the authorities has signed the first certificate of the
 // chain, directly or through the other certificates. Host names are not checked.
-func (c *Certificate) Verify(chain []*x509.Certificate) error { return c.present.Load().verify(chain) }
+func (c *Certificate) Verify(chain []*x509.Certificate) error { return c.current.Load().verify(chain) }
 
 func (l *loadedCertificate) verify(chain []*x509.Certificate) error {
 	if len(chain) == 0 {

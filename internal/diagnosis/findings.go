@@ -218,11 +218,11 @@ func ofMemory(nodes []*Node) []Finding {
 	if len(full) == 0 {
 		return nil
 	}
-	var shares []string
+	var usages []string
 	for _, n := range full {
-		shares = append(shares, fmt.Sprintf("%s (%.0f %%)", n.Name, percent(n.Bytes, n.Quota)))
+		usages = append(usages, fmt.Sprintf("%s (%.0f %%)", n.Name, percent(n.Bytes, n.Quota)))
 	}
-	text := "memory is almost full on " + strings.Join(shares, ", ") +
+	text := "memory is almost full on " + strings.Join(usages, ", ") +
 		": puts that do not fit are refused; delete keys, raise --memory-quota, or add a node"
 	return []Finding{
 		{

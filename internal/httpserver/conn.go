@@ -243,9 +243,9 @@ func (c *conn) Write(p []byte) (int, error) {
 	if !c.maySend.Load() {
 		c.maySend.Store(true)
 	}
-	present := time.Now()
-	if !c.ownWriteDeadline.Load() && c.writeUntil.Sub(present) < writeTimeout/2 {
-		c.writeUntil = present.Add(writeTimeout)
+	current := time.Now()
+	if !c.ownWriteDeadline.Load() && c.writeUntil.Sub(current) < writeTimeout/2 {
+		c.writeUntil = current.Add(writeTimeout)
 		_ = c.Conn.SetWriteDeadline(c.writeUntil) // fails only on a closed connection
 	}
 	c.writesSince.Store(now())

@@ -18,10 +18,10 @@ type Tags struct {
 	Revisions []store.Revision // ascending, each once
 }
 
-// has reports whether the key's tag is among these. present is the key's revision, 0 if it is
+// has reports whether the key's tag is among these. current is the key's revision, 0 if it is
 // absent.
-func (t *Tags) has(present store.Revision) bool {
-	return present != 0 && (t.Any || slices.Contains(t.Revisions, present))
+func (t *Tags) has(current store.Revision) bool {
+	return current != 0 && (t.Any || slices.Contains(t.Revisions, current))
 }
 
 // ReadConditions are the preconditions of a read: RFC 9110, 13.1. Conditions on dates are not
@@ -31,14 +31,14 @@ type ReadConditions struct {
 	NoneMatch *Tags // If-None-Match
 }
 
-// MatchHolds evaluates If-Match. present is the key's revision, 0 if it is absent.
-func (c *ReadConditions) MatchHolds(present store.Revision) bool {
-	return c.Match == nil || c.Match.has(present)
+// MatchHolds evaluates If-Match. current is the key's revision, 0 if it is absent.
+func (c *ReadConditions) MatchHolds(current store.Revision) bool {
+	return c.Match == nil || c.Match.has(current)
 }
 
-// NoneMatchHolds evaluates If-None-Match. present is the key's revision, 0 if it is absent.
-func (c *ReadConditions) NoneMatchHolds(present store.Revision) bool {
-	return c.NoneMatch == nil || !c.NoneMatch.has(present)
+// NoneMatchHolds evaluates If-None-Match. current is the key's revision, 0 if it is absent.
+func (c *ReadConditions) NoneMatchHolds(current store.Revision) bool {
+	return c.NoneMatch == nil || !c.NoneMatch.has(current)
 }
 
 // NoRevision is a revision that no key reaches.

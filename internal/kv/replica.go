@@ -23,8 +23,9 @@ type Replica interface {
 	// Inspect evaluates a part of a transaction in a linearizable view, without a lock or a log
 	// entry. If since is not nil, it also reports whether the keys have changed since then.
 	Inspect(ctx context.Context, part *store.Transaction, since *store.Revision) (Inspected, error)
-	// Operations looks up an idempotency key with a linearizable read. It returns at most one
-	// record per slot, and the buckets that the shard owns.
+	// Operations looks up an idempotency key with a linearizable read. Idempotency keys are scoped
+	// to a slot, so there is at most one record for each slot. Operations also returns the buckets
+	// that the shard owns, so that the caller can check that it has searched all keys.
 	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.BucketSet, err error)
 	// Scan opens the selected rows of one view. The caller must close them.
 	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)

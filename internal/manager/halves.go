@@ -94,14 +94,14 @@ func halfOfWeight(owned store.BucketSet, weights kv.Weights) (leaving store.Buck
 		return cmp.Or(cmp.Compare(bySlot[b], bySlot[a]), cmp.Compare(a, b))
 	})
 	best := lighterSide(owned, slots, bySlot)
-	if best.share(total) < evenFraction {
+	if best.fraction(total) < evenFraction {
 		rest := lighterSide(owned, slots[1:], bySlot)
 		divided := rest.withPartOf(owned.InSlot(slots[0]), weights, total)
-		if divided.share(total) > best.share(total) {
+		if divided.fraction(total) > best.fraction(total) {
 			best = divided
 		}
 	}
-	if best.share(total) < usefulFraction {
+	if best.fraction(total) < usefulFraction {
 		percent := 100 * float64(weights.Of(heaviest)) / float64(total)
 		return "", fmt.Sprintf("%.0f %% of it is in bucket %d of slot %d, probably in one key that ends with %q",
 			percent, heaviest.NumberInSlot(), heaviest.Slot(), []byte{byte(heaviest.Slot())})
@@ -115,9 +115,9 @@ type side struct {
 	weight  uint64
 }
 
-// share returns the fraction of total that the lighter half has, if the split separates s from the
-// rest.
-func (s side) share(total uint64) float64 {
+// fraction returns the fraction of total that the lighter half has, if the split separates s from
+// the rest.
+func (s side) fraction(total uint64) float64 {
 	return 0.5 - math.Abs(float64(s.weight)/float64(total)-0.5)
 }
 
@@ -143,7 +143,7 @@ func (s side) withPartOf(slot store.BucketSet, weights kv.Weights, total uint64)
 		slices.Reverse(buckets)
 		weight := s.weight
 		for _, bucket := range buckets {
-			if weight += weights.Of(bucket); (side{weight: weight}).share(total) > best.share(total) {
+			if weight += weights.Of(bucket); (side{weight: weight}).fraction(total) > best.fraction(total) {
 				part := slot.Intersection(store.BucketRange(min(bucket, buckets[0]), max(bucket, buckets[0])))
 				best = side{s.buckets.Union(part), weight}
 			}

@@ -131,11 +131,11 @@ func TestSlotIsDividedOnlyIfThatIsNeededAndHelps(t *testing.T) {
 		if !strings.Contains(problem, test.problem) || (problem == "") != (test.problem == "") {
 			t.Errorf("%s: the problem is %q", name, problem)
 		}
-		share := float64(weightIn(leaving, weights)) / float64(len(test.keys))
+		fraction := float64(weightIn(leaving, weights)) / float64(len(test.keys))
 		if problem == "" &&
-			(share < evenFraction || share > 1-evenFraction ||
+			(fraction < evenFraction || fraction > 1-evenFraction ||
 				strings.Contains(leaving.String(), ":") != test.divides) {
-			t.Errorf("%s: %v leave, with a share of %.2f", name, leaving, share)
+			t.Errorf("%s: %v leave, with a share of %.2f", name, leaving, fraction)
 		}
 	}
 }

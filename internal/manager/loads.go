@@ -51,8 +51,8 @@ func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 	}
 	// the counters are not comparable after a leader change or a restart
 	if s.replica == leader.ReplicaID && leader.Operations >= s.operations {
-		present := float64(leader.Operations-s.operations) / passed.Seconds()
-		s.perSecond += (present - s.perSecond) * (1 - math.Exp(-passed.Seconds()/cmp.Or(l.time, loadTime).Seconds()))
+		current := float64(leader.Operations-s.operations) / passed.Seconds()
+		s.perSecond += (current - s.perSecond) * (1 - math.Exp(-passed.Seconds()/cmp.Or(l.time, loadTime).Seconds()))
 	}
 	s.replica, s.operations, s.at = leader.ReplicaID, leader.Operations, now
 	return int64(s.perSecond)

@@ -56,22 +56,22 @@ func TuneCollectorFor(ctx context.Context, dataDir string) {
 }
 
 // followLiveHeap sets GOGC now, and again after each collection.
-func followLiveHeap(ctx context.Context, present int) {
+func followLiveHeap(ctx context.Context, current int) {
 	if ctx.Err() != nil {
 		return
 	}
 	wanted := gcPercent(readHeap())
-	if wanted != present { // SetGCPercent briefly stops the world, so avoid needless calls
+	if wanted != current { // SetGCPercent briefly stops the world, so avoid needless calls
 		debug.SetGCPercent(wanted)
 	}
 	followAfterCollection(ctx, wanted)
 }
 
 // followAfterCollection calls followLiveHeap after the next collection.
-func followAfterCollection(ctx context.Context, present int) {
+func followAfterCollection(ctx context.Context, current int) {
 	// The cleanup runs when the next collection frees this object. A smaller object might be
 	// combined with others by the tiny allocator, and then not be freed.
-	runtime.AddCleanup(new([32]byte), func(set int) { followLiveHeap(ctx, set) }, present)
+	runtime.AddCleanup(new([32]byte), func(set int) { followLiveHeap(ctx, set) }, current)
 }
 
 // heapState has sizes of the heap, in bytes.

@@ -14,8 +14,7 @@ const (
 	BadVersion   Reason = 6 // the ends speak different versions
 	Closing      Reason = 7 // the node is shutting down
 	Busy         Reason = 8 // too many connections are waiting for Accept; try again
-	// The number 9 is not used.
-	NoReplica Reason = 10 // the node has no replica of that shard, or not yet
+	NoReplica    Reason = 9 // the node has no replica of that shard, or not yet
 )
 
 func (r Reason) String() string {

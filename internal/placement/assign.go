@@ -35,15 +35,16 @@ func (a cost) less(b cost) bool {
 }
 
 // assign chooses a node for each copy of each item so that the total cost is minimal. It returns
-// the node indexes of each item. Both zones and shares are indexed by node: zones holds the zone
-// number, and shares holds how heavily one copy counts on that node (see Cluster.shares).
+// the node indexes of each item. Both zones and nodeWeights are indexed by node: zones holds the
+// zone number, and nodeWeights holds how heavily one copy counts on that node (see
+// Cluster.nodeWeights).
 //
 // The problem is solved as a minimum-cost flow, in which each copy flows from its item through a
 // zone and a node to the sink. The price of an arc can rise with its flow, which makes an even
-// distribution the cheapest. The n-th copy on a node costs n times that node's entry in shares, as
-// in D'Hondt's method of apportionment. This minimizes the highest weighted number of copies on any
-// node.
-func assign(items []item, zones []int, shares []int64) [][]int {
+// distribution the cheapest. The n-th copy on a node costs n times that node's entry in
+// nodeWeights, as in D'Hondt's method of apportionment. This minimizes the highest weighted number
+// of copies on any node.
+func assign(items []item, zones []int, nodeWeights []int64) [][]int {
 	const sink = 0
 	g := newGraph(1 + len(zones))
 	for nodeIndex := range zones {
@@ -51,8 +52,8 @@ func assign(items []item, zones []int, shares []int64) [][]int {
 			from:  1 + nodeIndex,
 			to:    sink,
 			limit: len(items),
-			price: cost{uneven: shares[nodeIndex]},
-			rise:  cost{uneven: shares[nodeIndex]},
+			price: cost{uneven: nodeWeights[nodeIndex]},
+			rise:  cost{uneven: nodeWeights[nodeIndex]},
 		})
 	}
 	arcs := make([][]int, len(items)) // index of the arc for each choice of each item
@@ -105,9 +106,9 @@ func (it item) enterZone(g *graph, zone, from, to int) {
 // several shards do not fit on a node together, one of them loses that choice and the assignment is
 // repeated. This is a heuristic, so it can miss a valid placement when capacity is tight. Copies
 // that exceed one of the soft limits are allowed, but cost more.
-func assignWithCapacity(items []item, zones []int, shares, capacity []int64, limits ...softLimit) [][]int {
+func assignWithCapacity(items []item, zones []int, nodeWeights, capacity []int64, limits ...softLimit) [][]int {
 	for {
-		at := assign(items, zones, shares)
+		at := assign(items, zones, nodeWeights)
 		if slices.ContainsFunc(limits, func(l softLimit) bool { return l.charge(items, at) }) {
 			continue
 		}

@@ -43,32 +43,32 @@ func (c *Cluster) stored(node string) (bytes int64) {
 
 // room returns, for each node, how many more bytes can be copied to it before it is filled to the
 // given fraction of its capacity.
-func (c *Cluster) room(share float64) []int64 {
+func (c *Cluster) room(fraction float64) []int64 {
 	room := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
-		room[i] = c.roomOn(n, share)
+		room[i] = c.roomOn(n, fraction)
 	}
 	return room
 }
 
-func (c *Cluster) roomOn(n Node, share float64) int64 {
+func (c *Cluster) roomOn(n Node, fraction float64) int64 {
 	if n.Capacity <= 0 {
 		return n.FreeBytes
 	}
-	return min(n.FreeBytes, int64(share*float64(n.Capacity))-c.stored(n.Name))
+	return min(n.FreeBytes, int64(fraction*float64(n.Capacity))-c.stored(n.Name))
 }
 
-// shares returns, for each node, the weight with which one replica counts on it. The weight is
+// nodeWeights returns, for each node, the weight with which one replica counts on it. The weight is
 // inversely proportional to the node's capacity, so smaller nodes get fewer replicas. A node of
 // unknown capacity is treated like the largest node.
-func (c *Cluster) shares() []int64 {
+func (c *Cluster) nodeWeights() []int64 {
 	const unit, smallest = 1000, 1e-6
 	order := make([]int, len(c.Nodes))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(c.Nodes[b].Capacity, c.Nodes[a].Capacity) })
-	shares := slices.Repeat([]int64{unit}, len(c.Nodes))
+	nodeWeights := slices.Repeat([]int64{unit}, len(c.Nodes))
 	size := 1.0 // capacity of the current group of equally large nodes, relative to the largest node
 	for _, i := range order {
 		if c.Nodes[i].Capacity <= 0 {
@@ -77,9 +77,9 @@ func (c *Cluster) shares() []int64 {
 		if own := float64(c.Nodes[i].Capacity) / float64(c.Nodes[order[0]].Capacity); own < size*sameSize {
 			size = max(own, smallest)
 		}
-		shares[i] = int64(math.Round(unit / size))
+		nodeWeights[i] = int64(math.Round(unit / size))
 	}
-	return shares
+	return nodeWeights
 }
 
 // relief moves replicas away from nodes that are almost full.

@@ -4,23 +4,23 @@ import "slices"
 
 // spread holds an assignment of copies to nodes, and evens out the total weight on the nodes.
 type spread struct {
-	zones    []int
-	shares   []int64   // see assign
-	weights  []int64   // by item: the weight of one copy
-	homes    []int     // by item: its home zone
-	on       [][]int   // by node: the items that have a copy there
-	held     []int64   // by node: the total weight of its copies
-	prices   [][]int64 // by item and node: the cost of copying it there, or -1 if that is not allowed
-	capacity []int64   // by node: how many more bytes may be copied there
+	zones       []int
+	nodeWeights []int64   // see assign
+	weights     []int64   // by item: the weight of one copy
+	homes       []int     // by item: its home zone
+	on          [][]int   // by node: the items that have a copy there
+	held        []int64   // by node: the total weight of its copies
+	prices      [][]int64 // by item and node: the cost of copying it there, or -1 if that is not allowed
+	capacity    []int64   // by node: how many more bytes may be copied there
 }
 
-func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) *spread {
+func newSpread(items []item, at [][]int, zones []int, nodeWeights, capacity []int64) *spread {
 	s := &spread{
-		zones:    zones,
-		shares:   shares,
-		on:       make([][]int, len(zones)),
-		held:     make([]int64, len(zones)),
-		capacity: slices.Clone(capacity),
+		zones:       zones,
+		nodeWeights: nodeWeights,
+		on:          make([][]int, len(zones)),
+		held:        make([]int64, len(zones)),
+		capacity:    slices.Clone(capacity),
 	}
 	for i, it := range items {
 		prices := slices.Repeat([]int64{-1}, len(zones))
@@ -62,7 +62,8 @@ func (s *spread) exchange(begin, end int64) {
 func (s *spread) exchangeAll(percent, copied int64) (changed bool) {
 	for a := range s.on {
 		for b := range s.on {
-			for s.shares[a] == s.shares[b] && s.held[a] > s.held[b] && s.exchangeBetween(a, b, percent, copied) {
+			for s.nodeWeights[a] == s.nodeWeights[b] && s.held[a] > s.held[b] &&
+				s.exchangeBetween(a, b, percent, copied) {
 				changed = true
 			}
 		}

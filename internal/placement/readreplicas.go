@@ -10,15 +10,15 @@ import (
 // shard. No other decision depends on where read replicas are, so they are placed greedily, without
 // the solver.
 type readZone struct {
-	cluster *Cluster
-	name    string
-	held    map[string]int   // by node: the number of its read replicas
-	shares  map[string]int64 // by node: the weight of one read replica; see Cluster.shares
+	cluster     *Cluster
+	name        string
+	held        map[string]int   // by node: the number of its read replicas
+	nodeWeights map[string]int64 // by node: the weight of one read replica; see Cluster.nodeWeights
 }
 
 // readZones returns the zones that have non-voting nodes, sorted by name.
 func (c *Cluster) readZones() (zones []*readZone) {
-	shares := c.shares()
+	nodeWeights := c.nodeWeights()
 	for nodeIndex, n := range c.Nodes {
 		if !n.NonVoting {
 			continue
@@ -26,13 +26,13 @@ func (c *Cluster) readZones() (zones []*readZone) {
 		at := slices.IndexFunc(zones, func(z *readZone) bool { return z.name == n.Zone })
 		if at < 0 {
 			at, zones = len(zones), append(zones, &readZone{
-				cluster: c,
-				name:    n.Zone,
-				held:    map[string]int{},
-				shares:  map[string]int64{},
+				cluster:     c,
+				name:        n.Zone,
+				held:        map[string]int{},
+				nodeWeights: map[string]int64{},
 			})
 		}
-		zones[at].held[n.Name], zones[at].shares[n.Name] = 0, shares[nodeIndex]
+		zones[at].held[n.Name], zones[at].nodeWeights[n.Name] = 0, nodeWeights[nodeIndex]
 	}
 	for _, z := range zones {
 		for i := range c.Shards {
@@ -57,7 +57,7 @@ func (z *readZone) holders(s *Shard) []string {
 // load returns the weighted number of read replicas that node would hold with more additional
 // replicas.
 func (z *readZone) load(node string, more int) int64 {
-	return int64(z.held[node]+more) * z.shares[node]
+	return int64(z.held[node]+more) * z.nodeWeights[node]
 }
 
 // emptiest returns the best node of the zone for a new read replica of the shard: the healthy node

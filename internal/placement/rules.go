@@ -19,7 +19,7 @@ const (
 	awayFromHome        // copies of an item with a home zone, except for the first copy in that zone
 	sameZone            // pairs of copies of an item in one zone
 	filling             // new copies that fill a node beyond balanceFillLimit
-	uneven              // grows with the square of the number of copies on each node, weighted by Cluster.shares
+	uneven              // grows with the square of the number of copies on each node, weighted by Cluster.nodeWeights
 	bytes               // bytes that have to be copied
 	moves               // copies that change their node
 	fullness            // MiB that the chosen nodes already hold, so that emptier nodes win ties
@@ -84,21 +84,21 @@ const learnerTimeout = 10 * time.Second
 // target computes the desired placement. For each shard it returns the nodes that should hold its
 // voters, and the node that should lead it, or "" if no node can.
 func (c *Cluster) target() (voters [][]string, leaders []string) {
-	zones, shares, room := c.zones(), c.shares(), c.room(balanceFillLimit)
+	zones, nodeWeights, room := c.zones(), c.nodeWeights(), c.room(balanceFillLimit)
 	capacity := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
 		capacity[i] = n.FreeBytes
 	}
 	items := c.replicaItems()
-	at := assignWithCapacity(items, zones, shares, capacity, softLimit{overfilling, c.room(zoneFillLimit)},
+	at := assignWithCapacity(items, zones, nodeWeights, capacity, softLimit{overfilling, c.room(zoneFillLimit)},
 		softLimit{filling, room})
-	replicas := newSpread(items, at, zones, shares, room)
+	replicas := newSpread(items, at, zones, nodeWeights, room)
 	replicas.exchange(replicaExchange, replicaExchange)
 	at = replicas.nodeIndexes()
 	c.relieve(items, at)
 
-	items, shares = c.leaderItems(at), slices.Repeat([]int64{1}, len(zones)) // leading takes no space
-	leads := newSpread(items, assign(items, zones, shares), zones, shares,
+	items, nodeWeights = c.leaderItems(at), slices.Repeat([]int64{1}, len(zones)) // leading takes no space
+	leads := newSpread(items, assign(items, zones, nodeWeights), zones, nodeWeights,
 		slices.Repeat([]int64{math.MaxInt64 / 2}, len(zones)))
 	leads.exchange(leaderExchange, leaderExchangeEnd)
 	for i, nodeIndexes := range leads.nodeIndexes() {

@@ -90,26 +90,26 @@ func (c *Controller) dryRun(view *store.View, command *store.Command) (result st
 		return result, isNoOp
 	}
 	slot := store.SlotOf(command.Key)
-	if !c.proposer.idempotencyFull.isRecent(slot, command.Share(), time.Since(c.started)) || view.Remembers(command) {
+	if !c.proposer.idempotencyFull.isRecent(slot, command.Quota(), time.Since(c.started)) || view.Remembers(command) {
 		return store.Result{}, false
 	}
 	return store.Result{Code: store.IdempotencyFull, Slot: slot, Epoch: view.Epoch()}, true
 }
 
-// idempotencyFull records, for each slot and each store.Share, when the state machine last had no
+// idempotencyFull records, for each slot and each store.Quota, when the state machine last had no
 // space for an idempotency row. Times are in nanoseconds since env.started; 0 means never.
-type idempotencyFull [store.SlotCount][store.Shares]atomic.Int64
+type idempotencyFull [store.SlotCount][store.Quotas]atomic.Int64
 
 // idempotencyFullFor is how long a record in idempotencyFull is trusted. After that, writes go to
 // the log again to find out whether there is space.
 const idempotencyFullFor = time.Second
 
-func (n *idempotencyFull) of(slot store.Slot, share store.Share) *atomic.Int64 {
-	return &n[slot][share]
+func (n *idempotencyFull) of(slot store.Slot, quota store.Quota) *atomic.Int64 {
+	return &n[slot][quota]
 }
 
-func (n *idempotencyFull) isRecent(slot store.Slot, share store.Share, now time.Duration) bool {
-	at := n.of(slot, share).Load()
+func (n *idempotencyFull) isRecent(slot store.Slot, quota store.Quota, now time.Duration) bool {
+	at := n.of(slot, quota).Load()
 	return at != 0 && now-time.Duration(at) < idempotencyFullFor
 }
 

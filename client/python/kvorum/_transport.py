@@ -151,7 +151,7 @@ class Transport:
         if not endpoints:
             raise ValueError("give at least one endpoint, such as http://127.0.0.1:8080")
         if not 0 < timeout <= IDEMPOTENCY_LIFETIME:
-            raise ValueError(f"timeout must be above 0 and at most {IDEMPOTENCY_LIFETIME:g} seconds")
+            raise ValueError(f"timeout must be above 0 and at most {IDEMPOTENCY_LIFETIME:g} s")
         urls = (parse_endpoint(text, bool(token)) for text in endpoints)
         self._endpoints = list({url.netloc: url for url in urls}.values())
         self._preferred = 0

@@ -218,7 +218,7 @@ func (j *Job) store(ctx context.Context, left []wire.BatchOperation) error {
 			return context.Cause(ctx)
 		}
 		if time.Since(progress) > j.options.RetryFor {
-			return fmt.Errorf("nothing could be stored for %s; run the same command again to go on: %s",
+			return fmt.Errorf("nothing could be stored for %s; run the same command again to continue: %s",
 				j.options.RetryFor, reason)
 		}
 		if len(left) > 0 {

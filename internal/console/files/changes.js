@@ -58,7 +58,7 @@ export const rebalance = () => ({
   async plan() {
     const { steps, blocked = [] } = await call('GET', '/v1/cluster/plan')
     return [
-      h('p', 'Replicas and leaders spread over the nodes by themselves. You need not start this.'),
+      h('p', 'Replicas and leaders spread over the nodes automatically. You need not start this.'),
       stepList(steps),
       blocked.map(reason => h('p.box.warning', sentence(reason))),
     ]
@@ -148,7 +148,7 @@ export function backup() {
     confirm: 'Download the backup',
     plan: async () => h('p',
       `The file gets ${counted(total('keys'), 'key')} (about ${size(total('bytes'))}), as they are at one moment. ` +
-      'Clients go on reading and writing.'),
+      'Clients continue reading and writing.'),
     async run() {
       Object.assign(document.createElement('a'), { href: '/v1/backup', download: file }).click()
       return [
