@@ -48,6 +48,8 @@ func clientMissingChecks(t clientTest) {
 			`put "~a", "2", {"ifRevision":?}`,
 			`put "~a", "2", {"ifPresent":true,"ifRevision":?}`,
 			`put "~a", "2", {"idempotencyKey":?}`,
+			`put "~a", "2", {"ifAbsent":?}`,
+			`put "~a", "2", {"ifPresent":?}`,
 			`delete "~a", {"ifRevision":?}`,
 			`expire "~a", {"ttlMs":1000,"ifRevision":?}`,
 			`expire "~a", {"ttlMs":?}`,
@@ -64,7 +66,10 @@ func clientMissingChecks(t clientTest) {
 		kv.want(`transact {"compare":[{"key":"~a","revision":`+missing+`}],"then":[{"op":"delete","key":"~a"}]}`, "!*")
 	}
 	kv.want(`put "~a", "2", {"idempotencyKey":""}`, "!*give it a value, or leave it out*")
-	kv.want(`put "~a", "2", {"ifRevision":0}`, "!*")
+	kv.want(`put "~a", "2", {"ifRevision":0}`, "!*is 0, which no key has*")
+	kv.want(`put "~a", "2", {"ifAbsent":true,"ifRevision":3}`, "!*give only one condition")
+	kv.want(`transact {"compares":[],"then":[{"op":"delete","key":"~a"}]}`, "!TypeError *compares*")
+	revision = kv.want(`put "~a", "1", {"ifAbsent":false,"ifRevision":`+revision+`}`, "%")
 	kv.want(`list null`, "!TypeError *")
 	kv.want(`list "undefined"`, "!TypeError *")
 	kv.want(`count "undefined"`, "!TypeError *")

@@ -45,7 +45,7 @@ func (k *KeyReport) finding() Finding {
 	}
 	return Finding{
 		last.Return,
-		fmt.Sprintf("key %s: not linearizable from this reply to client %d on: %s",
+		fmt.Sprintf("key %s: no valid order remains after this reply to client %d: %s",
 			format.Quote(k.Key), last.Client, last),
 	}
 }

@@ -69,6 +69,8 @@ export class Client {
   async transact(transaction) {
     checkOptions(transaction, '{ then: [operation] }')
     const { compare = [], then = [], else: otherwise = [], ...options } = transaction
+    const { idempotencyKey, signal, ...unknown } = options
+    refuseOptions(unknown)
     refuseMissing(transaction, CHECKS)
     for (const step of [...then, ...otherwise]) {
       refuseMissing(step, step.op === 'expiry' ? EXPIRIES : CHECKS)
@@ -213,9 +215,10 @@ function checkOptions(options, example) {
 }
 
 // Each of these options adds a check to a write.
-const CHECKS = ['compare', 'ifRevision', 'min', 'max', 'idempotencyKey']
+const CHECKS = ['compare', 'ifRevision', 'ifAbsent', 'ifPresent', 'min', 'max', 'idempotencyKey']
 // Without these options, an expiry operation removes the key's expiry.
 const EXPIRIES = ['ttlMs', 'expiresAt']
+const ABSENT_KEY_ADVICE = '; only put takes ifAbsent, for a key that must not exist'
 
 /**
  * Refuses options that are given without a value. Such a value usually comes from a failed lookup,
@@ -226,7 +229,8 @@ function refuseMissing(options, names) {
   for (const name of names) {
     if (!(name in options) || !isMissing(options[name])) continue
     if (name === 'ifRevision' && options.ifAbsent) continue
-    const advice = name === 'ifRevision' ? '; use ifAbsent for a key that must not exist' : ''
+    if (['ifAbsent', 'ifPresent'].includes(name) && options[name] === false) continue
+    const advice = name === 'ifRevision' ? ABSENT_KEY_ADVICE : ''
     const value = JSON.stringify(options[name])
     throw new TypeError(`${name} is ${value}: give it a value, or leave it out${advice}`)
   }
@@ -918,6 +922,10 @@ function revisionOf(reply) {
 function writeRequest(method, path, options) {
   refuseMissing(options, CHECKS)
   const { ifAbsent, ifPresent, ifRevision, ttlMs, idempotencyKey, signal, ...query } = options
+  if (ifRevision === 0) throw new RangeError(`ifRevision is 0, which no key has${ABSENT_KEY_ADVICE}`)
+  if (ifAbsent && (ifPresent || !isMissing(ifRevision))) {
+    throw new TypeError('ifAbsent excludes ifPresent and ifRevision: give only one condition')
+  }
   /** @type {Fields} */
   const headers = {}
   if (ifAbsent) headers['If-None-Match'] = '*'

@@ -44,7 +44,7 @@ func parseWriteCondition(match, noneMatch []string) (store.Condition, store.Revi
 	case len(noneMatch) == 1 && noneMatch[0] == "*":
 		return store.IfAbsent, 0, nil
 	case len(noneMatch) == 1:
-		return 0, 0, wire.Invalid("If-None-Match is %s, and not *: %s", kv.Quote(noneMatch[0]), writeConditions)
+		return 0, 0, wire.Invalid("If-None-Match is not *: %s", writeConditions)
 	case match[0] == "*":
 		return store.IfPresent, 0, nil
 	case match[0] == "":
@@ -52,10 +52,10 @@ func parseWriteCondition(match, noneMatch []string) (store.Condition, store.Revi
 	}
 	tag, isWeak, rest, ok := cutTag(match[0])
 	if !ok {
-		return 0, 0, wire.Invalid("If-Match: %s is not understood: %s", kv.Quote(match[0]), writeConditions)
+		return 0, 0, wire.Invalid("If-Match is not understood as a tag in double quotes: %s", writeConditions)
 	}
 	if rest != "" {
-		return 0, 0, wire.Invalid("If-Match: %s is a list of tags: %s", kv.Quote(match[0]), writeConditions)
+		return 0, 0, wire.Invalid("If-Match is a list of tags: %s", writeConditions)
 	}
 	revision, known := revisionOf(tag)
 	if isWeak || !known { // such a tag matches nothing: RFC 9110, 13.1.1
@@ -85,7 +85,7 @@ func parseTags(name string, lines []string, weak bool) (*kv.Tags, error) {
 		}
 		tag, isWeak, rest, ok := cutTag(text)
 		if !ok {
-			return nil, wire.Invalid("%s: %s is not understood: %s", name, kv.Quote(text), kv.TagForms)
+			return nil, wire.Invalid("%s is not understood as tags in double quotes: %s", name, kv.TagForms)
 		}
 		text = rest
 		if revision, known := revisionOf(tag); known && (weak || !isWeak) {

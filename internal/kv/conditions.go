@@ -55,6 +55,8 @@ func (r *Request) UnmetCondition(current store.Revision) string {
 	switch {
 	case r.Operation.Reads():
 		return state + ", so If-Match does not hold (weak tags, W/, match only in If-None-Match)"
+	case r.Condition == store.IfAbsent && r.Operation != Put:
+		return state + ", but the condition requires an absent key"
 	case r.Condition == store.IfAbsent:
 		return state + ", and was to be created only if absent: read it, or write without this condition to replace it"
 	case r.Revision == NoRevision:

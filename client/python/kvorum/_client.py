@@ -239,10 +239,17 @@ def _range(prefix: Data, start: Data, end: Data) -> Query:
 
 
 def _condition(revision: int | None, absent: bool = False, present: bool = False) -> dict[str, str]:
-    if revision is not None or not absent:
-        advice = "; use if_absent for a key that must not exist"
-        revision = if_given("if_revision", revision, advice)
-    headers = {"If-None-Match": "*"} if absent else {}
-    if present or revision is not None:
-        headers["If-Match"] = "*" if revision is None else f'"{revision}"'
-    return headers
+    if if_given("if_absent", absent) and revision is None:
+        revision = OMITTED  # the caller has read the key, and found it absent
+    advice = "; only put takes if_absent, for a key that must not exist"
+    revision = if_given("if_revision", revision, advice)
+    if revision == 0:
+        raise ValueError(f"if_revision is 0, which no key has{advice}")
+    if_given("if_present", present)
+    if absent and (present or revision is not None):
+        raise ValueError("if_absent excludes if_present and if_revision: give only one condition")
+    if absent:
+        return {"If-None-Match": "*"}
+    if revision is not None:
+        return {"If-Match": f'"{revision}"'}
+    return {"If-Match": "*"} if present else {}
