@@ -226,6 +226,10 @@ class Transport:
             headers["Idempotency-Key"] = f'"{attempts.idempotency_key}"'
         url = str(endpoint).rstrip("/") + request.target()
         pool = self._pool()
+        if request.stream:
+            # A forked child may finalize an inherited stream, which takes the lock of its pool.
+            # Another thread may have held the lock of the shared pool at the time of the fork.
+            _, pool = self._new_connections()
         built = pool.build_request(
             request.method,
             url,

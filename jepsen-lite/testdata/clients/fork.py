@@ -1,6 +1,7 @@
 """Checks the Python client across a fork. TestClients runs this program."""
 
 import os
+import signal
 import sys
 import traceback
 
@@ -70,6 +71,20 @@ def watch_stays_with_the_parent():
         assert next(watch).item.text == "new"
 
 
+def child_drops_a_watch_while_the_pool_is_locked():
+    watches = [kv.watch(key="fork:watched", from_now=True)]
+    next(watches[0])
+
+    def work():
+        signal.alarm(20)
+        watches.clear()
+
+    pool = kv._transport._pool()._transport._pool
+    with getattr(pool, "_optional_thread_lock", None) or pool._pool_lock:  # by httpcore's version
+        pid = start_child(work)
+    await_child(pid)
+
+
 def lock_stays_with_the_parent():
     with kv.lock("fork:lock") as lock:
         pid = os.fork()
@@ -81,4 +96,5 @@ def lock_stays_with_the_parent():
 
 children_read_their_own_keys()
 watch_stays_with_the_parent()
+child_drops_a_watch_while_the_pool_is_locked()
 lock_stays_with_the_parent()
