@@ -60,6 +60,14 @@ func (a *Admin) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	return a.controller.HoldWrites(ctx, hold)
 }
 
+// TickAt implements kv.ReplicaAdmin.
+func (a *Admin) TickAt(ctx context.Context, at uint64) (index uint64, err error) {
+	if at == 0 {
+		return 0, wire.Invalid("the time is missing")
+	}
+	return a.controller.TickAt(ctx, at)
+}
+
 // ReleaseWrites implements kv.ReplicaAdmin.
 func (a *Admin) ReleaseWrites(_ context.Context, id string) error {
 	a.controller.ReleaseWrites(id)

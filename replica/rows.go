@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -69,7 +70,7 @@ func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Reche
 	if !query.NoWait {
 		return found, nil
 	}
-	found.Due = view.ShowsDueRowWhere(controller.WallClock(), keys.Has)
+	found.Due = view.ShowsDueRowWhere(cmp.Or(query.DueAt, controller.WallClock()), keys.Has)
 	for _, lock := range view.Locks() {
 		if keys.Has(lock.Key) && !slices.Contains(found.Locking, lock.ID) {
 			found.Locking = append(found.Locking, lock.ID)

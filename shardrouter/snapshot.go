@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
@@ -13,7 +14,7 @@ import (
 )
 
 // openSnapshot is like openAllBuckets, but the views of all shards show the same moment. The rules
-// L1 to L5 are in the README of internal/collect.
+// L1 to L6 are in the README of internal/collect.
 func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold bool) (*merge, error) {
 	var views scanViews
 	err := collect.Retry(ctx, func(int) error {
@@ -37,6 +38,11 @@ type scanViews struct {
 	shards *Shards
 	scan   kv.ShardScan
 	rows   *merge // nil: not open
+
+	// wasDue says that a view showed a row past its deadline during this hold. From then on, Open
+	// first brings all shards to a common time (rule L6).
+	wasDue     bool
+	commonTime uint64 // of the open views, in ms since 1970; 0 if they have no common time
 }
 
 func (v *scanViews) Open(ctx context.Context) (err error) {
@@ -45,11 +51,40 @@ func (v *scanViews) Open(ctx context.Context) (err error) {
 		return err
 	}
 	// A split cannot finish while writes are held, so do not wait for one here.
-	v.rows, err = openMerge(ctx, v.shards, v.shards.dir.Routing().Shards(), v.scan)
-	if err == nil && !v.rows.coversAllBuckets() {
+	shards := v.shards.dir.Routing().Shards()
+	now := uint64(max(time.Now().UnixMilli(), 0))
+	var ticks []uint64
+	if v.wasDue {
+		ticks = v.tickAll(ctx, shards, now)
+	}
+	if v.rows, err = openMerge(ctx, v.shards, shards, v.scan); err != nil {
+		return err
+	}
+	if !v.rows.coversAllBuckets() {
 		return errSnapshotDisturbed()
 	}
-	return err
+	endsWithTick := func(source rowSource, tick uint64) bool { return source.header.Index == tick }
+	v.commonTime = 0
+	if slices.EqualFunc(v.rows.sources, ticks, endsWithTick) {
+		v.commonTime = now
+	}
+	return nil
+}
+
+// tickAll makes the leader of each shard write an entry with the same time. It returns the index of
+// each entry, or 0 for a shard that has not written its entry.
+func (v *scanViews) tickAll(ctx context.Context, shards []wire.Shard, at uint64) []uint64 {
+	ctx, cancel := context.WithTimeout(ctx, v.shards.readAttempt)
+	defer cancel()
+	indexes := make([]uint64, len(shards))
+	// After an error the views have no common time, and Recheck judges them without one.
+	_ = await.All(shards, func(i int, shard wire.Shard) error {
+		return v.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
+			indexes[i], err = to.Admin.TickAt(ctx, at)
+			return err
+		})
+	})
+	return indexes
 }
 
 func (v *scanViews) Recheck(ctx context.Context) error {
@@ -59,13 +94,17 @@ func (v *scanViews) Recheck(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, v.shards.readAttempt)
 			defer cancel()
 			found[i], err = to.Replica.Recheck(ctx, kv.Recheck{
-				Keys: v.scan.Selection, Since: source.header, NoWait: v.scan.NoWait,
+				Keys: v.scan.Selection, Since: source.header, NoWait: v.scan.NoWait, DueAt: v.commonTime,
 			})
 			return err
 		})
 	})
 	if err == nil && slices.ContainsFunc(found, func(shard kv.Rechecked) bool { return shard.Due }) { // L5
-		return errors.Join(errSnapshotDisturbed(), collect.ErrNeedsWrites)
+		if v.commonTime != 0 { // the row is locked, so its expiry has to wait for a transaction
+			return errors.Join(errSnapshotDisturbed(), collect.ErrNeedsWrites)
+		}
+		v.wasDue = true
+		return errSnapshotDisturbed()
 	}
 	if err == nil && !isOneMoment(found) {
 		return errSnapshotDisturbed()
@@ -106,6 +145,7 @@ func errSnapshotDisturbed() error {
 
 func errSnapshotNeedsHold() error {
 	return wire.Errorf(wire.CodeSnapshotDisturbed,
-		"the listed keys changed at each attempt to read all shards at one moment: try again, list a narrower range, "+
+		"keys in the range changed at each attempt to read all shards at one moment: "+
+			"try again, list a narrower range, "+
 			"leave out snapshot=true, or use a token that may read all keys, for which writes wait")
 }

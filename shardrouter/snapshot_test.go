@@ -37,7 +37,7 @@ type changingShard struct {
 }
 
 func (*changingShard) Scan(context.Context, kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
-	return noRows{}, kv.ScanHeader{Buckets: store.AllBuckets()}, nil
+	return noRows{}, kv.ScanHeader{Index: 7, Buckets: store.AllBuckets()}, nil
 }
 
 func (s *changingShard) Recheck(_ context.Context, query kv.Recheck) (kv.Rechecked, error) {
@@ -64,21 +64,24 @@ func (h *countedHolds) HoldWrites(context.Context, kv.Hold) error {
 	return nil
 }
 
+func (*countedHolds) TickAt(context.Context, uint64) (index uint64, err error) { return 7, nil }
+
 func (*countedHolds) ReleaseWrites(context.Context, string) error { return nil }
 
 func TestSnapshotOfKeysThatKeepChanging(t *testing.T) {
 	for name, test := range map[string]struct {
-		noHold bool
-		inHold kv.Rechecked
-		holds  int    // each with one second read
-		advice string // in the error; "": the listing succeeds
+		noHold                bool
+		inHold                kv.Rechecked
+		holds, rechecksInHold int
+		advice                string // in the error; "": the listing succeeds
 	}{
-		"the caller may hold writes":     {holds: 1},
+		"the caller may hold writes":     {holds: 1, rechecksInHold: 1},
 		"the caller may not hold writes": {noHold: true, advice: "a token that may read all keys"},
-		"a key is due in each hold": {
-			inHold: kv.Rechecked{Due: true},
-			holds:  collect.MaxAttempts,
-			advice: "try again",
+		"a key stays due after the tick": {
+			inHold:         kv.Rechecked{Due: true},
+			holds:          collect.MaxAttempts,
+			rechecksInHold: 2 * collect.MaxAttempts,
+			advice:         "try again",
 		},
 	} {
 		withStubs(t, func(t *testing.T, c *stubCluster) {
@@ -94,9 +97,9 @@ func TestSnapshotOfKeysThatKeepChanging(t *testing.T) {
 			if (err == nil) != (test.advice == "") || (err != nil && !strings.Contains(err.Error(), test.advice)) {
 				t.Errorf("%s: %v, want %q", name, err, test.advice)
 			}
-			if leader.holds != test.holds || shard.rechecksInHold != test.holds {
-				t.Errorf("%s: %d holds with %d second reads, want %d",
-					name, leader.holds, shard.rechecksInHold, test.holds)
+			if leader.holds != test.holds || shard.rechecksInHold != test.rechecksInHold {
+				t.Errorf("%s: %d holds with %d second reads, want %d with %d",
+					name, leader.holds, shard.rechecksInHold, test.holds, test.rechecksInHold)
 			}
 		})
 	}

@@ -50,6 +50,11 @@ type ReplicaAdmin interface {
 	// but for at most one second.
 	HoldWrites(context.Context, Hold) error
 	ReleaseWrites(ctx context.Context, id string) error
+	// TickAt makes the leader write an entry that carries the given time, in ms since 1970, even
+	// while it holds writes. After that entry, exactly the rows with a deadline up to that time
+	// have expired. TickAt returns the index of the entry. It returns 0 if the leader has already
+	// used a later time, or if its clock is far behind.
+	TickAt(ctx context.Context, at uint64) (index uint64, err error)
 	// PrepareRestore makes the leader propose store.CommandPrepareRestore.
 	PrepareRestore(ctx context.Context, baseRevision store.Revision) error
 }

@@ -69,6 +69,9 @@ type Recheck struct {
 	// NoWait is that of the ShardScan. Without it, the replica waits for the locks that it finds
 	// and for the removal of rows that are due, and reports neither.
 	NoWait bool `json:"no_wait,omitempty"`
+	// DueAt is the time by which Rechecked.Due is judged, in ms since 1970. 0 means the current
+	// time of the replica.
+	DueAt uint64 `json:"due_at,omitempty"`
 }
 
 // Rechecked answers a Recheck from one linearizable view.

@@ -113,6 +113,7 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/key", someWrite},
 	{"GET", "/v1/shard/key", someGet},
 	{"POST", "/v1/shard/hold-for-listing", `"$"`},
+	{"POST", "/v1/shard/tick-at", `1`},
 	{"POST", "/v1/shard/recheck", `{"keys":{"prefix":"^","end":"^"},"since":{"index":#,"revision":#}}`},
 	{
 		"POST",

@@ -87,6 +87,11 @@ func (c *Controller) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	return nil
 }
 
+// TickAt implements kv.ReplicaAdmin.TickAt.
+func (c *Controller) TickAt(ctx context.Context, at uint64) (index uint64, err error) {
+	return c.proposer.tickAt(ctx, at)
+}
+
 // ReleaseWrites ends the hold that HoldWrites began with this id, so that writes continue.
 func (c *Controller) ReleaseWrites(id string) { c.queue.release(id) }
 

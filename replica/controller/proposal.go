@@ -19,6 +19,9 @@ type Proposal struct {
 	command  store.Command
 	size     int    // of the encoded command, in bytes
 	reserved uint64 // bytes reserved by quota.reserve; once the write is proposed, only the proposer changes this field
+	// tickTime is the time that the entry of this tick shall carry, in ms since 1970, or 0 for any
+	// other write. The proposer sets it to 0 if the entry gets another time. See proposer.tickAt.
+	tickTime uint64
 	state    atomic.Int32
 	done     chan struct{} // receives one value after applied or err has been set
 	applied  kv.Applied
@@ -72,7 +75,7 @@ func (p *Proposal) ended() (kv.Applied, error) {
 // recycle returns a proposal to the pool. It must not be called if Wait gave up, because the
 // proposer may still refer to the proposal.
 func (p *Proposal) recycle() {
-	p.command, p.applied, p.err = store.Command{}, kv.Applied{}, nil
+	p.command, p.tickTime, p.applied, p.err = store.Command{}, 0, kv.Applied{}, nil
 	p.state.Store(proposalQueued)
 	p.pool.Put(p)
 }

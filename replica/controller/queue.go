@@ -21,7 +21,8 @@ type proposalQueue struct {
 		sync.Mutex
 		queue []*Proposal
 		// urgent holds the commands that finish transactions. Other writes may be waiting for their
-		// locks, so these commands are proposed first, even during a hold.
+		// locks, so these commands are proposed first, even during a hold. The same applies to the
+		// tick that the holder itself asks for.
 		urgent   []*Proposal
 		bytes    int  // total size of queue and urgent
 		inFlight int  // entries that were proposed and have no result yet
@@ -107,7 +108,7 @@ func (q *proposalQueue) isUrgent(p *Proposal) bool {
 	if p.command.Kind == store.CommandForget && q.mu.hold.id != "" {
 		return false // no client waits for a Forget, and its entry would disturb the reader that holds the writes
 	}
-	return p.command.Kind.EndsTransaction()
+	return p.tickTime != 0 || p.command.Kind.EndsTransaction()
 }
 
 func (q *proposalQueue) queued() (operations, bytes int) {

@@ -12,6 +12,7 @@ const (
 	pathSummary        = "/v1/shard/summary"
 	pathHoldWrites     = "/v1/shard/hold-writes"
 	pathHoldForListing = "/v1/shard/hold-for-listing"
+	pathTickAt         = "/v1/shard/tick-at"
 	pathReleaseWrites  = "/v1/shard/release-writes"
 	pathPrepareRestore = "/v1/shard/prepare-restore"
 )
@@ -24,6 +25,7 @@ func (s *replicaServer) backupRoutes() {
 	handleChange(s, pathHoldForListing, "hold", func(ctx context.Context, id string) error {
 		return s.admin.HoldWrites(ctx, kv.Hold{ID: id, ForListing: true})
 	})
+	handlePost(s, pathTickAt, "hold", s.admin.TickAt)
 	handleChange(s, pathReleaseWrites, "release", s.admin.ReleaseWrites)
 	handleChange(s, pathPrepareRestore, "prepare-restore", s.admin.PrepareRestore)
 }
@@ -37,6 +39,10 @@ func (c adminClient) HoldWrites(ctx context.Context, hold kv.Hold) error {
 		return c.post(ctx, pathHoldForListing, hold.ID)
 	}
 	return c.post(ctx, pathHoldWrites, hold.ID)
+}
+
+func (c adminClient) TickAt(ctx context.Context, at uint64) (index uint64, err error) {
+	return callJSON[uint64](ctx, c.endpoint, http.MethodPost, pathTickAt, at)
 }
 
 func (c adminClient) ReleaseWrites(ctx context.Context, id string) error {
