@@ -12,7 +12,9 @@ import (
 )
 
 // Inspect implements kv.Replica.
-func (r *Replica) Inspect(ctx context.Context, part *store.Transaction, since *store.Revision) (kv.Inspected, error) {
+func (r *Replica) Inspect(
+	ctx context.Context, part *store.Transaction, since *store.Revision, reserve kv.Reserve,
+) (kv.Inspected, error) {
 	keys := part.UsedKeys()
 	isUsed := func(key []byte) bool {
 		return slices.ContainsFunc(keys, func(used []byte) bool { return bytes.Equal(used, key) })
@@ -23,6 +25,17 @@ func (r *Replica) Inspect(ctx context.Context, part *store.Transaction, since *s
 	}
 	found := kv.Inspected{Result: part.Inspect(view), Receipt: read, Revision: view.Revision()}
 	if err := r.notForShard(found.Result); err != nil {
+		return kv.Inspected{}, err
+	}
+	if since != nil && found.Result.Transaction != nil {
+		found.Result.Transaction.Then, found.Result.Transaction.Else = nil, nil
+	}
+	// The values are not copies, but they stay in memory even if their keys are overwritten.
+	var valueBytes int64
+	for _, row := range found.Rows() {
+		valueBytes += int64(len(row.Value))
+	}
+	if err := reserve(valueBytes); err != nil {
 		return kv.Inspected{}, err
 	}
 	for _, key := range keys {

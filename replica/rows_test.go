@@ -112,7 +112,7 @@ func TestInspectReportsChangesAndLaterLocks(t *testing.T) {
 			Then: []store.Command{{Kind: store.CommandGet, Key: a}, {Kind: store.CommandGet, Key: b}},
 		}
 		inspect := func(since *store.Revision) kv.Inspected {
-			found, err := r.Inspect(t.Context(), part, since)
+			found, err := r.Inspect(t.Context(), part, since, func(int64) error { return nil })
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -122,6 +122,8 @@ func TestInspectReportsChangesAndLaterLocks(t *testing.T) {
 		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: []byte("ab")})
 		if found := inspect(&first.Revision); found.Changed || found.Locked {
 			t.Errorf("after a write of another key: %+v", found)
+		} else if results := found.Result.Transaction.Then; results != nil {
+			t.Errorf("the second read has results: %+v", results)
 		}
 		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: a})
 		mustPropose(t, r, store.Command{Kind: store.CommandDelete, Key: a})

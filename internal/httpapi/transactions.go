@@ -30,17 +30,26 @@ func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) 
 	if err != nil {
 		return err
 	}
+	reserve := httpio.Reserver(held)
+	request.Reserve = func(valueBytes int64) error {
+		// Include the memory for the reply, so that a request is refused before its values are
+		// transferred. The values are those of both lists, of which the reply has only one.
+		return reserve(max(valueBytes, replyBytesPerValueByte*min(valueBytes, store.MaxTransactionReads)))
+	}
 	reply, err := h.service.Transact(req.Context(), &request)
 	if err != nil {
 		return err
 	}
 	body, size := transactionBody(&request, reply)
 	// a transaction that may have written must report its result, even over budget
-	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() {
+	if err := reserve(size); err != nil && request.OnlyReads() {
 		return err
 	}
 	return httpio.WriteJSON(w, body)
 }
+
+// replyBytesPerValueByte accounts for a value and its copy in the JSON text of the reply.
+const replyBytesPerValueByte = 2
 
 // transactionBody returns the body of a reply, and about how many bytes of memory it takes.
 func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body wire.TransactionReply, size int64) {
@@ -55,7 +64,7 @@ func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body w
 	}
 	for i := range reply.Results {
 		body.Results[i] = batchResult(i, executed[i].Operation, &reply.Results[i])
-		size += 2 * int64(len(body.Results[i].Value))
+		size += replyBytesPerValueByte * int64(len(body.Results[i].Value))
 	}
 	return body, size
 }

@@ -100,3 +100,15 @@ func TakeMemory(held *budget.Holder, n int64) error {
 	}
 	return wire.Errorf(wire.CodeOverloaded, "this node's memory for client requests is used up: try again later")
 }
+
+// Reserver returns a function that makes sure that held has at least n bytes more than it has now.
+// So a repeated call takes only what exceeds the earlier calls. The errors are those of TakeMemory.
+func Reserver(held *budget.Holder) func(n int64) error {
+	before := held.Held()
+	return func(n int64) error {
+		if missing := before + n - held.Held(); missing > 0 {
+			return TakeMemory(held, missing)
+		}
+		return nil
+	}
+}

@@ -21,8 +21,9 @@ type Replica interface {
 	// Propose has the leader apply one step of a transaction, or one piece of a delete by prefix.
 	Propose(ctx context.Context, command store.Command, locks LockPolicy) (Applied, error)
 	// Inspect evaluates a part of a transaction in a linearizable view, without a lock or a log
-	// entry. If since is not nil, it also reports whether the keys have changed since then.
-	Inspect(ctx context.Context, part *store.Transaction, since *store.Revision) (Inspected, error)
+	// entry. It calls reserve once, before it allocates or returns any value. If since is not nil,
+	// it reports whether the keys have changed since then, and omits the results of the operations.
+	Inspect(ctx context.Context, part *store.Transaction, since *store.Revision, reserve Reserve) (Inspected, error)
 	// Operations looks up an idempotency key with a linearizable read. Idempotency keys are scoped
 	// to a slot, so there is at most one record for each slot. Operations also returns the buckets
 	// that the shard owns, so that the caller can check that it has searched all keys.

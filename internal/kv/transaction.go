@@ -17,7 +17,14 @@ type Transaction struct {
 
 	// NoLocks says that the caller may not make writes of these keys wait. It requires OnlyReads.
 	NoLocks bool
+	// Reserve, if not nil, is called while the transaction reads without locks, with the total size
+	// of the values that the current attempt is about to hold. The calls are never concurrent.
+	Reserve Reserve
 }
+
+// Reserve charges values of the given total size to the memory budget, until the request that reads
+// them has ended. If Reserve returns an error, the read must fail with that error.
+type Reserve func(valueBytes int64) error
 
 // OnlyReads reports whether all operations of both lists are reads.
 func (t *Transaction) OnlyReads() bool {
@@ -88,6 +95,18 @@ type Inspected struct {
 	// Locked says that a transaction has locked one of the keys while the call waited. That
 	// transaction may be committed already.
 	Locked bool
+}
+
+// Rows returns the rows that the operations of both lists have read, in order.
+func (in *Inspected) Rows() (rows []*store.Row) {
+	if found := in.Result.Transaction; found != nil {
+		for _, o := range slices.Concat(found.Then, found.Else) {
+			if o.Row != nil {
+				rows = append(rows, o.Row)
+			}
+		}
+	}
+	return rows
 }
 
 // Refusal is the error of a transaction, or of an operation in one, that was not executed.

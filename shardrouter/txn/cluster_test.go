@@ -195,7 +195,9 @@ func (s *shard) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv
 }
 
 // Inspect is a step of the kind store.CommandGet for the hook. It does not wait for locks.
-func (s *shard) Inspect(_ context.Context, part *store.Transaction, since *store.Revision) (kv.Inspected, error) {
+func (s *shard) Inspect(
+	_ context.Context, part *store.Transaction, since *store.Revision, _ kv.Reserve,
+) (kv.Inspected, error) {
 	read := store.Command{Kind: store.CommandGet, Transaction: part}
 	if err := (*s.hook)(step{read, s.number, true}); err != nil {
 		return kv.Inspected{}, err

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
@@ -49,15 +50,17 @@ func (t *transaction) inspect(
 	ctx context.Context, participants []*participant, earlier []kv.Inspected,
 ) ([]kv.Inspected, error) {
 	found := make([]kv.Inspected, len(participants))
+	memory := roundMemory{reserveTotal: t.request.Reserve, valueBytes: make([]int64, len(participants))}
 	err := await.All(participants, func(i int, p *participant) error {
 		var since *store.Revision
 		if earlier != nil {
 			since = &earlier[i].Revision
 		}
+		reserve := func(valueBytes int64) error { return memory.reserve(i, valueBytes) }
 		return t.steps.shards.Read(ctx, p.shard, func(ctx context.Context, to kv.Target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, t.steps.readAttempt)
 			defer cancel()
-			found[i], err = to.Replica.Inspect(ctx, &p.Transaction, since)
+			found[i], err = to.Replica.Inspect(ctx, &p.Transaction, since, reserve)
 			return err
 		})
 	})
@@ -65,6 +68,27 @@ func (t *transaction) inspect(
 		return nil, kv.ReadError(err)
 	}
 	return found, nil
+}
+
+// roundMemory adds up the sizes of the values that the concurrent reads of one round return.
+type roundMemory struct {
+	mu           sync.Mutex
+	reserveTotal kv.Reserve // may be nil
+	valueBytes   []int64    // for each participant; a repeated read replaces the earlier size
+}
+
+func (m *roundMemory) reserve(participant int, valueBytes int64) error {
+	if m.reserveTotal == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.valueBytes[participant] = valueBytes
+	var total int64
+	for _, n := range m.valueBytes {
+		total += n
+	}
+	return m.reserveTotal(total)
 }
 
 // isUnchanged reports whether two reads of one shard found the same rows. A row that has reached
