@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
@@ -17,9 +18,14 @@ func TestSnapshotWhileKeysExpireAllTheTime(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const keys = 4000
 		var shaper memnet.Shaper
-		cluster := testcluster.New(t, testcluster.Options{Nodes: 3, Network: new(memnet.Network), Shaper: &shaper})
+		cluster := testcluster.New(t, testcluster.Options{
+			Nodes:   3,
+			Network: new(memnet.Network),
+			Shaper:  &shaper,
+			Config:  node.Config{ShardCount: 6},
+		})
 		for i, n := range cluster.Nodes { // so that the shards see each step at different times
-			shaper.Set(n.Host, memnet.Link{Delay: time.Duration(i) * time.Millisecond})
+			shaper.Set(n.Host, memnet.Link{Delay: time.Duration(3*i) * time.Millisecond})
 		}
 		c := testcluster.Connect(t, client.Config{
 			Endpoints: []string{"http://" + cluster.Nodes[0].APIAddress()},
