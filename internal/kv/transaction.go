@@ -77,7 +77,7 @@ type Applied struct {
 	Result  store.Result
 	Receipt wire.Receipt
 
-	// Only Replica.Propose sets the fields below.
+	// Replica.Propose sets the fields below. They are 0 for an ordinary write of one key.
 
 	// CommitDeadline is a value for store.Transaction.Deadline that transactions may use if they
 	// begin after this reply.

@@ -34,3 +34,15 @@ func TestKeptProgramIsWholeOrAbsent(t *testing.T) {
 		}
 	}
 }
+
+func TestTestsOfTheClientModuleCanBeBuilt(t *testing.T) {
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	output := filepath.Join(t.TempDir(), "wire.test")
+	config := Config{Root: root, Work: t.TempDir()}
+	if err := Tests(t.Context(), config, filepath.Join(root, "client", "wire"), output); err != nil {
+		t.Fatal(err)
+	}
+}

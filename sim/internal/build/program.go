@@ -127,6 +127,15 @@ func Simulator(ctx context.Context, c Config, output string) error {
 // absolute.
 func Tests(ctx context.Context, c Config, directory, output string) error {
 	defer c.While("building the tests of %s", filepath.Base(directory))()
+	root, err := filepath.Abs(c.Root)
+	if err != nil {
+		return err
+	}
+	relative, err := filepath.Rel(root, directory)
+	if err != nil {
+		return err
+	}
+	// The go command finds a package of the client module only by its import path.
 	return wasm.Native(ctx, c.sources(), c.Root, nil, "test", "-c", "-vet=off", "-tags=integration,nightly",
-		"-ldflags=-s -w", "-o", output, directory)
+		"-ldflags=-s -w", "-o", output, Module+"/"+filepath.ToSlash(relative))
 }
