@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -131,6 +133,33 @@ func (d *driver) refusals() {
 	d.head(long, kvorum.HeadKeyParams{}, want{status: 414})
 	d.delete("r:a", kvorum.DeleteKeyParams{IfMatch: malformed}, want{status: 400, code: bad})
 	d.delete(long, kvorum.DeleteKeyParams{}, want{status: 414, code: tooLong})
+	d.increment("r:a", kvorum.IncrementKeyParams{IfMatch: malformed}, want{status: 400, code: bad}, "")
+	d.expire("r:a", kvorum.SetExpiryParams{Ttl: to("soon")}, want{status: 400, code: bad})
+	d.foreignPage()
+}
+
+// foreignPage sends each operation on keys as a web page of another site would.
+func (d *driver) foreignPage() {
+	page := func(_ context.Context, request *http.Request) error {
+		request.Header.Set("Origin", "https://other.example")
+		request.Header.Set("Sec-Fetch-Site", "cross-site")
+		return nil
+	}
+	refused := want{status: 403, code: kvorum.ProblemCodeForeignPage}
+	put, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "r:a", nil, octets, strings.NewReader("v"), page)
+	d.got("putKey", put, err, refused)
+	get, err := d.c.GetKeyWithResponse(d.ctx, "r:a", nil, page)
+	d.got("getKey", get, err, refused)
+	deleted, err := d.c.DeleteKeyWithResponse(d.ctx, "r:a", nil, page)
+	d.got("deleteKey", deleted, err, refused)
+	incremented, err := d.c.IncrementKeyWithResponse(d.ctx, "r:a", nil, page)
+	d.got("incrementKey", incremented, err, refused)
+	expired, err := d.c.SetExpiryWithResponse(d.ctx, "r:a", &kvorum.SetExpiryParams{Ttl: to("1h")}, page)
+	d.got("setExpiry", expired, err, refused)
+	listed, err := d.c.ListKeysWithResponse(d.ctx, nil, page)
+	d.got("listKeys", listed, err, refused)
+	batch, err := d.c.BatchWithBodyWithResponse(d.ctx, nil, ndjson, strings.NewReader(""), page)
+	d.got("batch", batch, err, refused)
 }
 
 func revision(etag string) int {
