@@ -84,7 +84,8 @@ func (s *source) resume(state State) error {
 func (s *source) next() (importLine, error) {
 	for {
 		raw, err := s.readLine()
-		if len(raw) == 0 && err != nil {
+		// The last line needs no line end, but a line that a read error has cut is incomplete.
+		if err != nil && (len(raw) == 0 || !errors.Is(err, io.EOF)) {
 			return importLine{}, err
 		}
 		s.number++

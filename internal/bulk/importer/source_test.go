@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 )
 
 func TestSourceReadsLines(t *testing.T) {
@@ -88,5 +89,14 @@ func TestPlainLinesGetAHint(t *testing.T) {
 		if _, err := s.next(); err == nil || strings.Contains(err.Error(), "--lines") != hint {
 			t.Errorf("line %d: %v", i+1, err)
 		}
+	}
+}
+
+// TestLineCutByReadErrorIsNotImported checks that the beginning of a line does not become a key.
+func TestLineCutByReadErrorIsNotImported(t *testing.T) {
+	failure := errors.New("input/output error")
+	line, err := newSource(io.MultiReader(strings.NewReader("ad"), iotest.ErrReader(failure)), true).next()
+	if !errors.Is(err, failure) {
+		t.Errorf("got the key %q and the error %v, want %v", line.key, err, failure)
 	}
 }
