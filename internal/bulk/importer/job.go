@@ -30,17 +30,17 @@ type Options struct {
 
 // Job is one run of the command. Its goroutines end before Run returns.
 type Job struct {
-	options        Options
-	id             string
-	lanes          int
-	kv             *client.Client
-	source         *source
-	tracker        *tracker
-	meter          bulk.Meter
-	unknownOutcome atomic.Bool        // an interrupted batch has lines whose outcome is unknown
-	mu             sync.Mutex         // guards meter and what follows
-	told           int                // number of refused lines so far
-	waits          map[wire.Code]bool // reasons for waiting that were already printed
+	options      Options
+	id           string
+	lanes        int
+	kv           *client.Client
+	source       *source
+	tracker      *tracker
+	meter        bulk.Meter
+	unknownLines atomic.Int64       // number of lines that were sent and whose outcome is still unknown
+	mu           sync.Mutex         // guards meter and what follows
+	told         int                // number of refused lines so far
+	waits        map[wire.Code]bool // reasons for waiting that were already printed
 }
 
 // NewJob checks that the cluster and the input are those that state describes, and skips the lines
@@ -103,9 +103,10 @@ func (j *Job) Run(outside context.Context, meter bulk.Meter) error {
 	saved := j.save()
 	if cause := context.Cause(ctx); cause != nil {
 		if outside.Err() != nil {
-			cause = stopped{"interrupted: " + cause.Error(), j.unknownOutcome.Load()}
+			cause = fmt.Errorf("interrupted: %w", cause)
 		}
-		return errors.Join(cause, saved) // readError only repeats the cause
+		// readError only repeats the cause.
+		return errors.Join(stopped{cause.Error(), j.unknownLines.Load() > 0}, saved)
 	}
 	return errors.Join(readError, saved)
 }

@@ -27,7 +27,6 @@ type importWorker struct {
 	job     *Job
 	lines   <-chan importLine
 	held    *importLine // already read, but did not fit into the previous batch
-	unknown bool        // a line of the current batch was sent and not answered
 	ownKeys time.Time   // until then, each new line gets its own idempotency key
 }
 
@@ -93,7 +92,6 @@ func (w *importWorker) collect(ctx context.Context) (batch []importLine, open bo
 
 // store sends a batch until each line is stored or permanently refused.
 func (w *importWorker) store(ctx context.Context, left []importLine) error {
-	w.unknown = false
 	progress := time.Now()
 	for round := 0; ; round++ {
 		results, err := w.send(ctx, left)
@@ -107,7 +105,7 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 			results, err = w.sendOne(ctx, left[0])
 		}
 		if bulk.IsPermanent(err) {
-			return stopped{err.Error(), w.unknown}
+			return err
 		}
 		again, cause := w.sortResults(left, results)
 		if len(again) == 0 {
@@ -118,9 +116,6 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 		}
 		left = again
 		if ctx.Err() != nil { // the job reports the cause
-			if w.unknown {
-				w.job.unknownOutcome.Store(true)
-			}
 			return nil
 		}
 		w.job.sayWhyItWaits(ctx, cause, err, time.Since(progress))
@@ -129,7 +124,7 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 			if err != nil {
 				reason = err.Error()
 			}
-			return stopped{fmt.Sprintf("nothing could be stored for %s: %s", w.job.options.RetryFor, reason), w.unknown}
+			return fmt.Errorf("nothing could be stored for %s: %s", w.job.options.RetryFor, reason)
 		}
 		bulk.BackOff(ctx, round)
 	}
@@ -146,10 +141,10 @@ func (w *importWorker) sortResults(
 		r := results[i]
 		switch {
 		case r.Outcome == wire.Applied, r.Problem != nil && r.Problem.Code == wire.CodeIdempotencyPassed:
-			w.job.tracker.done(line.sequence, false)
+			w.finish(line, false)
 		case r.Outcome == wire.NotApplied && bulk.IsRefused(r.Status):
 			w.job.refuse(line, bulk.DetailOf(r))
-			w.job.tracker.done(line.sequence, true)
+			w.finish(line, true)
 		default:
 			repeated := w.repeat(line, r)
 			if cause.Status == 0 && repeated.ownKey == line.ownKey {
@@ -161,13 +156,22 @@ func (w *importWorker) sortResults(
 	return again, cause
 }
 
+// finish records that a line is stored or permanently refused.
+func (w *importWorker) finish(line importLine, refused bool) {
+	if line.unknown {
+		w.job.unknownLines.Add(-1)
+	}
+	w.job.tracker.done(line.sequence, refused)
+}
+
 // repeat prepares a line to be sent again. If other clients have used up the servers' space for
 // numbered idempotency keys, the line gets its own unnumbered idempotency key, for which the
 // servers have separate space. A line may change its idempotency key only if no earlier attempt can
 // still store it.
 func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
-	if r.Outcome == wire.Unknown {
-		w.unknown, line.unknown = true, true
+	if r.Outcome == wire.Unknown && !line.unknown {
+		line.unknown = true
+		w.job.unknownLines.Add(1)
 	}
 	if line.unknown || line.ownKey || r.Problem == nil {
 		return line
