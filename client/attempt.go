@@ -27,6 +27,7 @@ type request struct {
 	body           []byte
 	write          bool // the operation may change data
 	receipted      bool // an operation on one key: a reply without an outcome header did not come from kvorum
+	writeID        wire.WriteID
 	idempotencyKey string
 	// repeatable means that the request may be sent again even if an earlier attempt took effect.
 	repeatable bool
@@ -50,6 +51,16 @@ type request struct {
 	// batched.
 	line wire.BatchOperation
 }
+
+// identify sets the write id or the idempotency key of a write. Both may be zero.
+func (r *request) identify(id wire.WriteID, idempotencyKey string) {
+	r.writeID, r.idempotencyKey = id, idempotencyKey
+	r.line.WriteID, r.line.IdempotencyKey = id, idempotencyKey
+	r.repeatable = r.repeatable || r.isIdentified()
+}
+
+// isIdentified reports whether the servers can recognize a repetition of the request.
+func (r *request) isIdentified() bool { return !r.writeID.IsZero() || r.idempotencyKey != "" }
 
 type reply struct {
 	status  int
@@ -141,6 +152,9 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 	s.cluster.addTo(h)
 	for _, line := range r.header {
 		h.Set(line[0], line[1])
+	}
+	if !r.writeID.IsZero() {
+		h[wire.HeaderWriteID] = []string{r.writeID.String()}
 	}
 	if r.idempotencyKey != "" {
 		// The header name is in lower case on purpose. If http.Transport sees the canonical name,

@@ -172,7 +172,7 @@ func TestEachCallOfABatchHasItsOwnOutcome(t *testing.T) {
 		"a proxy gives up":   {bare(http.StatusRequestTimeout), [2]error{ErrUnknownOutcome, ErrUnknownOutcome}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, s := serveBatches(t, nil, test.reply, done(200))
+			c, s := serveBatches(t, func(c *Config) { c.Retry.MaxAttempts = 1 }, test.reply, done(200))
 			c.QueueAlways()
 			a, b := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b")
 			c.SendQueued()
@@ -183,17 +183,19 @@ func TestEachCallOfABatchHasItsOwnOutcome(t *testing.T) {
 	}
 }
 
-func TestLostBatchIsRepeatedOnlyUnderIdempotencyKeys(t *testing.T) {
-	c, s := serveBatches(t, nil, hangUp, autoBatchReply(""))
+func TestCallsOfALostBatchAreRepeatedWithTheirIDs(t *testing.T) {
+	c, s := serveBatches(t, nil, hangUp, autoBatchReply(""), hangUp, autoBatchReply(""))
 	c.QueueAlways()
-	without, with := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b", IdempotencyKey("once"))
-	waitUntil(t, "the repeat", func() bool {
-		c.SendQueued()
-		return len(s.requests()) == 2
-	})
-	wantEnd(t, without, ErrUnknownOutcome)
-	wantEnd(t, with, nil)
-	if body := s.requests()[1].body; body != `{"op":"put","key":"b","value":"","idempotency_key":"once"}`+"\n" {
-		t.Errorf("repeated: %s", body)
+	for i, options := range [][]Option{nil, {IdempotencyKey("once")}} {
+		ended := queuePut(testContext(t), t, c, "a", options...)
+		waitUntil(t, "the repeat", func() bool {
+			c.SendQueued()
+			return len(s.requests()) == 2*i+2
+		})
+		wantEnd(t, ended, nil)
+		first, again := s.requests()[2*i].body, s.requests()[2*i+1].body
+		if first != again || !strings.Contains(first, []string{`"write_id"`, `"idempotency_key"`}[i]) {
+			t.Errorf("sent %s, and then %s", first, again)
+		}
 	}
 }

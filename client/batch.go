@@ -19,9 +19,9 @@ import (
 // an error. An error means that some results did not arrive. These results have status 0 and the
 // outcome unknown (for writes) or not-applied (for gets).
 //
-// Batch retries the request only if none of it was executed, or if executing it twice is harmless.
-// That is the case if every write has an IdempotencyKey (Config.AutoIdempotency adds them) and no
-// two operations are on the same key. Option: OnlyThisCall.
+// If a reply is lost, Batch retries the request, and each write is executed at most once. The
+// exception is a batch with two operations on the same key, because a retry could change their
+// order. Such a batch is retried only if none of it was executed. Option: OnlyThisCall.
 func (c *Client) Batch(
 	ctx context.Context, operations []wire.BatchOperation, list ...Option,
 ) ([]wire.BatchResult, error) {
@@ -34,33 +34,30 @@ func (c *Client) Batch(
 	if e := o.checkForSeveralKeys(name); e != nil {
 		return nil, e
 	}
-	if o.idempotencyKey != "" || o.emptyIdempotencyKey {
+	if o.isRepeatable() || o.emptyIdempotencyKey {
 		return nil, refuse(name, "", wire.CodeInvalidRequest,
-			"a batch takes no idempotency key as an option: set one in each operation, or set Config.AutoIdempotency")
+			"a batch takes no idempotency key and no write id as an option: set them in its operations")
 	}
-	given := operations
-	if c.config.AutoIdempotency {
-		operations = withIdempotencyKeys(operations)
+	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
+	defer cancel()
+	b := newBatch(operations)
+	keysDiffer := haveDifferentKeys(operations)
+	if keysDiffer && c.config.needsWriteIDs() {
+		if err := b.takeWriteIDs(ctx, &c.writers); err != nil {
+			return b.results, b.finalError(o, noWriter(name, "", err))
+		}
+		defer b.releaseWriteIDs(&c.writers)
 	}
-	body, err := encodeBatch(operations)
+	body, err := encodeBatch(b.operations)
 	if err != nil {
 		return nil, refuse(name, "", wire.CodeInvalidRequest, err.Error())
 	}
-	b := &batch{operations: operations, results: make([]wire.BatchResult, len(operations))}
-	for i := range b.results {
-		b.results[i] = wire.BatchResult{Index: i, Outcome: wire.NotApplied}
-	}
 	r := batchRequest(body, writes(operations))
-	r.repeatable, r.consume, r.unknown = repeatableBatch(operations), b.consume, b.missing
+	r.repeatable = keysDiffer && !slices.ContainsFunc(b.operations, isUnidentifiedWrite)
+	r.consume, r.unknown = b.consume, b.missing
 	r.failedInBody = func() bool { return slices.ContainsFunc(b.results, hasEndpointFailure) }
-	_, failure := c.do(ctx, r)
-	if !o.onlyThisCall {
-		b.includeEarlierCalls(given, failure)
-	}
-	if failure != nil {
-		return b.results, failure
-	}
-	return b.results, nil
+	_, failure := c.doUnbounded(ctx, r)
+	return b.results, b.finalError(o, failure)
 }
 
 func hasEndpointFailure(result wire.BatchResult) bool {
@@ -103,10 +100,52 @@ func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func
 	return err
 }
 
+// batch is the state of one call of Batch.
 type batch struct {
-	operations []wire.BatchOperation
+	given      []wire.BatchOperation // the caller's operations
+	operations []wire.BatchOperation // the same operations, with the write ids from the pool
+	pooled     []int                 // the positions of the operations that have such a write id
 	results    []wire.BatchResult
 	fresh      []bool // fresh[i] is true if the current attempt has answered operation i
+}
+
+func newBatch(operations []wire.BatchOperation) *batch {
+	b := &batch{given: operations, operations: operations, results: make([]wire.BatchResult, len(operations))}
+	for i := range b.results {
+		b.results[i] = wire.BatchResult{Index: i, Outcome: wire.NotApplied}
+	}
+	return b
+}
+
+// takeWriteIDs gives a write id to each write that needs one. A restore takes none.
+func (b *batch) takeWriteIDs(ctx context.Context, pool *writerPool) error {
+	for i, operation := range b.given {
+		if isUnidentifiedWrite(operation) && operation.Op != "restore" {
+			b.pooled = append(b.pooled, i)
+		}
+	}
+	if len(b.pooled) == 0 {
+		return nil
+	}
+	ids := make([]wire.WriteID, len(b.pooled))
+	if err := pool.take(ctx, ids); err != nil {
+		return err
+	}
+	b.operations = slices.Clone(b.given)
+	for n, i := range b.pooled {
+		b.operations[i].WriteID = ids[n]
+	}
+	return nil
+}
+
+func (b *batch) releaseWriteIDs(pool *writerPool) {
+	for _, i := range slices.Backward(b.pooled) { // backward, so that the next batch takes them in the same order
+		var code wire.Code
+		if problem := b.results[i].Problem; problem != nil {
+			code = problem.Code
+		}
+		pool.release(b.operations[i].WriteID, b.results[i].Outcome, code)
+	}
 }
 
 // consume reads and stores the results of one attempt.
@@ -134,8 +173,7 @@ func (b *batch) forgetReads() {
 
 // take stores a result without losing what earlier attempts have shown. An operation that was
 // applied stays applied. An operation with an unknown outcome stays unknown after a refusal, unless
-// the servers record that kind of refusal under the idempotency key, in which case it covers the
-// earlier attempts too.
+// the servers record that kind of refusal, in which case it covers the earlier attempts too.
 func (b *batch) take(result wire.BatchResult) {
 	i := result.Index
 	b.fresh[i] = true
@@ -144,7 +182,7 @@ func (b *batch) take(result wire.BatchResult) {
 		return
 	}
 	maybe := before.Outcome == wire.Unknown
-	proof := b.operations[i].IdempotencyKey != "" && result.Problem != nil && recorded(result.Problem.Code)
+	proof := isIdentified(b.operations[i]) && result.Problem != nil && recorded(result.Problem.Code)
 	if maybe && result.Outcome == wire.NotApplied && !proof {
 		result.Outcome = wire.Unknown
 	}
@@ -163,15 +201,15 @@ func (b *batch) missing() {
 	b.fresh = nil // the next attempt may fail before consume resets this
 }
 
-// includeEarlierCalls accounts for earlier calls that used the same idempotency keys. If the caller
-// supplied a write's idempotency key, and the write failed before a server looked that idempotency
-// key up, an earlier call may have applied the write. Its outcome then becomes unknown. failure may
-// be nil.
-func (b *batch) includeEarlierCalls(given []wire.BatchOperation, failure *Error) {
-	for i, operation := range given {
+// finalError returns the error of the call, and accounts for earlier calls. If the caller supplied
+// a write's id or idempotency key, and the write failed before a server looked for an earlier
+// execution, an earlier call may have applied the write. Its outcome then becomes unknown, unless
+// OnlyThisCall is set. failure may be nil.
+func (b *batch) finalError(o options, failure *Error) error {
+	for i, operation := range b.given {
 		result := &b.results[i]
 		isUnchecked := result.Outcome == wire.NotApplied && (result.Problem == nil || result.Problem.Code.IsTemporary())
-		if operation.IdempotencyKey == "" || operation.Op == "get" || !isUnchecked {
+		if o.onlyThisCall || !isIdentified(operation) || operation.Op == "get" || !isUnchecked {
 			continue
 		}
 		result.Outcome = wire.Unknown
@@ -179,10 +217,14 @@ func (b *batch) includeEarlierCalls(given []wire.BatchOperation, failure *Error)
 			failure.Outcome = wire.Unknown
 		}
 	}
+	if failure == nil {
+		return nil
+	}
+	return failure
 }
 
 func encodeBatch(operations []wire.BatchOperation) ([]byte, error) {
-	const usualOverhead = 64 // the typical number of bytes of JSON syntax in a line
+	const usualOverhead = 112 // the typical number of bytes of JSON syntax and of the write id in a line
 	size := 0
 	for i := range operations {
 		size += (len(operations[i].Key)+len(operations[i].Value))*4/3 +
@@ -219,16 +261,6 @@ func encodeLargeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-func withIdempotencyKeys(operations []wire.BatchOperation) []wire.BatchOperation {
-	keyed := append([]wire.BatchOperation(nil), operations...)
-	for i := range keyed {
-		if keyed[i].Op != "get" && keyed[i].IdempotencyKey == "" {
-			keyed[i].IdempotencyKey = NewIdempotencyKey()
-		}
-	}
-	return keyed
-}
-
 func writes(operations []wire.BatchOperation) bool {
 	for _, operation := range operations {
 		if operation.Op != "get" {
@@ -238,13 +270,15 @@ func writes(operations []wire.BatchOperation) bool {
 	return false
 }
 
-// repeatableBatch reports whether the batch may be sent again after an unknown outcome. Every write
-// needs an idempotency key. Also, no key may occur twice, because a retry could then execute the
-// first operation on that key after the second.
-func repeatableBatch(operations []wire.BatchOperation) bool {
-	seen := map[string]bool{}
+// isIdentified reports whether the servers can recognize a repetition of the operation.
+func isIdentified(o wire.BatchOperation) bool { return !o.WriteID.IsZero() || o.IdempotencyKey != "" }
+
+func isUnidentifiedWrite(o wire.BatchOperation) bool { return o.Op != "get" && !isIdentified(o) }
+
+func haveDifferentKeys(operations []wire.BatchOperation) bool {
+	seen := make(map[string]bool, len(operations))
 	for _, operation := range operations {
-		if (operation.Op != "get" && operation.IdempotencyKey == "") || seen[string(operation.Key)] {
+		if seen[string(operation.Key)] {
 			return false
 		}
 		seen[string(operation.Key)] = true

@@ -20,8 +20,8 @@ type Config struct {
 	// Endpoints are the base URLs of nodes, routers or load balancers: http://host:port, or
 	// https://user:password@host:port. Host names are resolved at each dial. If there are several
 	// endpoints and one hangs, calls switch to another one within 2 s. Two kinds of calls wait for
-	// AttemptTimeout instead: a watch or backup whose reply has begun, and a write without an
-	// idempotency key that has already been sent. Default: http://127.0.0.1:8080.
+	// AttemptTimeout instead: a watch or backup whose reply has begun, and a write that has
+	// been sent and may not be retried. Default: http://127.0.0.1:8080.
 	Endpoints []string
 	// Token authenticates the client. Tokens and passwords are never sent over plain HTTP, except
 	// to this machine. Surrounding white space, such as the final newline of a file, is ignored.
@@ -60,11 +60,6 @@ type Config struct {
 	// maximum staleness of wire.Bounded reads.
 	Consistency wire.Consistency
 	MaxStale    time.Duration
-	// AutoIdempotency generates a random idempotency key for each write that has none. The client
-	// can then retry the write after any failure, and it is still executed at most once. Most
-	// applications should set it. Servers keep idempotency keys in a store of bounded size, which
-	// limits the sustained write rate; see README.md.
-	AutoIdempotency bool
 	// DisableAutoBatch sends each call in a request of its own. By default, concurrent calls on
 	// keys of the same shard are combined into batches, which does not change their results. A call
 	// waits for a batch only while two requests of the same kind are in flight, and for at most 10
@@ -85,7 +80,9 @@ type Config struct {
 // RetryPolicy limits retries. The wait between attempts starts at Base and doubles up to Max. With
 // jitter, each actual wait is between 50% and 100% of that value.
 type RetryPolicy struct {
-	MaxAttempts int           // 1 disables retries; 0 retries until the deadline
+	// MaxAttempts limits the attempts of a call; 0 retries until the deadline. 1 disables retries,
+	// and writes then get no write id.
+	MaxAttempts int
 	Base        time.Duration // default 25 ms
 	Max         time.Duration // default 2 s
 	// UnreachableTimeout limits how long the client retries as long as every attempt has failed
@@ -106,6 +103,7 @@ type Client struct {
 	routes  routes
 	batcher batcher
 	sender  sender
+	writers writerPool
 }
 
 // New checks config and makes a Client. It does not connect.

@@ -47,16 +47,17 @@ type Error struct {
 	Attempts  int           // number of attempts that were made
 	Err       error         // the cause, such as a connection error or the context's
 
-	// IdempotencyKey is the idempotency key that the write was sent with, or "" if it had none. If
-	// the outcome is unknown, send the same write again with this idempotency key: the write is
-	// executed at most once, and a repetition returns the original result. The option
-	// IdempotencyKey says for how long this works.
+	// WriteID or IdempotencyKey is what the write was sent with. If the outcome is unknown, you can
+	// send the same write again with the option of the same name: the write is executed at most
+	// once, and a repetition returns the original result.
+	WriteID        wire.WriteID
 	IdempotencyKey string
 
-	endpoint     string        // host:port of the last attempt
-	retryAfter   time.Duration // the Retry-After of the last reply
-	write        bool          // the operation is a write
-	notConnected bool          // the last attempt never had a connection
+	endpoint            string        // host:port of the last attempt
+	retryAfter          time.Duration // the Retry-After of the last reply
+	write               bool          // the operation is a write
+	notConnected        bool          // the last attempt never had a connection
+	mayBeAppliedEarlier bool          // an attempt before the last one may have been applied
 }
 
 // Error names the operation, its outcome and the reason.

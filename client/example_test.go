@@ -15,7 +15,7 @@ import (
 // connect returns a client of the cluster that KVORUM_ENDPOINT names. The examples expect that the
 // cluster is empty.
 func connect() *client.Client {
-	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}})
 	check(err)
 	return c
 }
@@ -29,9 +29,9 @@ func check(err error) {
 // Start `kvorum dev` first. In the other examples, connect stands for these lines.
 func ExampleNew() {
 	c, err := client.New(client.Config{
-		Endpoints:       []string{"http://127.0.0.1:8080"},
-		Token:           os.Getenv("KVORUM_TOKEN"),
-		AutoIdempotency: true, // each write can be retried safely
+		Endpoints: []string{"http://127.0.0.1:8080"},
+		Token:     os.Getenv("KVORUM_TOKEN"),
+		// each write can be retried safely
 	})
 	check(err)
 	defer c.Close()

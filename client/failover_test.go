@@ -69,12 +69,12 @@ func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
 		call         func(context.Context, *Client) error
 	}{
 		"get": {true, get},
-		"put": {false, put},
+		"put": {true, put},
 		"put with a key": {
 			true,
 			func(ctx context.Context, c *Client) error { return errorOf(c.Put(ctx, "k", nil, IdempotencyKey("i"))) },
 		},
-		"transaction": {false, func(ctx context.Context, c *Client) error { return errorOf(c.Transact(ctx, change)) }},
+		"transaction": {true, func(ctx context.Context, c *Client) error { return errorOf(c.Transact(ctx, change)) }},
 		"split":       {false, func(ctx context.Context, c *Client) error { return errorOf(c.SplitShard(ctx, 0)) }},
 		"status":      {true, func(ctx context.Context, c *Client) error { return errorOf(c.ClusterStatus(ctx)) }},
 		"list": {
@@ -207,7 +207,8 @@ func TestNextCallAvoidsAnEndpointThatFailed(t *testing.T) {
 					test.reply(w, r)
 				}
 			})
-			c := connect(t, func(c *Config) { c.Dial = memory.Dial }, memory.Serve(t, first), memory.Serve(t, second))
+			c := connect(t, func(c *Config) { c.Dial, c.Retry.MaxAttempts = memory.Dial, 1 },
+				memory.Serve(t, first), memory.Serve(t, second))
 			if err := test.call(t.Context(), c); second.requests.Load() > 0 {
 				t.Fatalf("the first call was sent again: %v", err)
 			}

@@ -16,9 +16,8 @@ import (
 // If the sum would be below Min, above Max or outside int64, the error is ErrOutOfRange. In both
 // cases nothing is changed.
 //
-// If the connection is lost, the outcome is unknown, unless the call has an idempotency key or
-// Config.AutoIdempotency is set. In that case the client retries, and gets the sum of the first
-// execution. Options: Min, Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// If a reply is lost, the client retries, and gets the sum of the first execution. Options: Min,
+// Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Increment(
 	ctx context.Context, key string, by int64, list ...Option,
 ) (sum int64, written Written, err error) {

@@ -30,9 +30,9 @@ func TestIncrementReturnsTheSumOrItsOutcome(t *testing.T) {
 		sent    int
 	}{
 		"sum":                        {nil, []http.HandlerFunc{expiring}, -3, wire.Applied, 1},
-		"no reply":                   {nil, []http.HandlerFunc{hangUp, value("123")}, 0, wire.Unknown, 1},
+		"no reply":                   {nil, []http.HandlerFunc{hangUp, value("123")}, 123, wire.Applied, 2},
 		"no reply, with a key":       {[]Option{key}, []http.HandlerFunc{hangUp, value("123")}, 123, wire.Applied, 2},
-		"the sum is cut":             {nil, []http.HandlerFunc{cut, value("123")}, 0, wire.Applied, 1},
+		"the sum is cut":             {nil, []http.HandlerFunc{cut, value("123")}, 123, wire.Applied, 2},
 		"the sum is cut, with a key": {[]Option{key}, []http.HandlerFunc{cut, value("123")}, 123, wire.Applied, 2},
 		"no number":                  {nil, []http.HandlerFunc{problem(wire.CodeNotANumber)}, 0, wire.NotApplied, 1},
 		"a key proves that it is none": {

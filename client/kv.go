@@ -25,7 +25,7 @@ type Item struct {
 type Written struct {
 	Revision uint64 // the key's new revision; 0 after a delete
 	Created  bool   // the key did not exist before; not reported for increments
-	Replayed bool   // an earlier attempt with the same idempotency key applied the write, and this is its stored reply
+	Replayed bool   // an earlier attempt applied the write, and this is its stored reply
 	// ExpiresIn is the time until the key expires. It is 0 if the key does not expire, or if
 	// Replayed is set.
 	ExpiresIn time.Duration
@@ -153,28 +153,23 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	if e := w.check(o); e != nil {
 		return nil, Written{}, e
 	}
-	if o.idempotencyKey == "" && c.config.AutoIdempotency {
-		Once()(&o)
-	}
 	w.query = o.withExpiry(w.query)
 	r := &request{
-		operation:      w.operation,
-		key:            w.key,
-		method:         w.method,
-		path:           keyPath + EscapeKey(w.key) + w.action,
-		query:          w.query.Encode(),
-		body:           w.value,
-		write:          true,
-		receipted:      true,
-		needsBody:      w.needsBody,
-		header:         o.conditionHeader(),
-		idempotencyKey: o.idempotencyKey,
-		repeatable:     o.idempotencyKey != "",
+		operation: w.operation,
+		key:       w.key,
+		method:    w.method,
+		path:      keyPath + EscapeKey(w.key) + w.action,
+		query:     w.query.Encode(),
+		body:      w.value,
+		write:     true,
+		receipted: true,
+		needsBody: w.needsBody,
+		header:    o.conditionHeader(),
 	}
 	r.line = w.line(o)
-	reply, failure := c.do(ctx, r)
+	reply, failure := c.doWrite(ctx, r, o)
 	if failure != nil {
-		return nil, Written{}, o.withEarlierCalls(failure)
+		return nil, Written{}, failure
 	}
 	return reply, Written{
 		Revision:  reply.revision,
@@ -190,16 +185,15 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 // batched.
 func (w keyWrite) line(o options) wire.BatchOperation {
 	line := wire.BatchOperation{
-		Key:            []byte(w.key),
-		Value:          w.value,
-		By:             w.by,
-		Min:            o.min,
-		Max:            o.max,
-		TTL:            uint64(o.ttl.Milliseconds()),
-		ExpiresAt:      o.deadline,
-		IfAbsent:       o.condition == ifAbsent,
-		IfPresent:      o.condition == ifPresent,
-		IdempotencyKey: o.idempotencyKey,
+		Key:       []byte(w.key),
+		Value:     w.value,
+		By:        w.by,
+		Min:       o.min,
+		Max:       o.max,
+		TTL:       uint64(o.ttl.Milliseconds()),
+		ExpiresAt: o.deadline,
+		IfAbsent:  o.condition == ifAbsent,
+		IfPresent: o.condition == ifPresent,
 	}
 	if o.condition == ifRevision {
 		revision := o.revision
@@ -222,7 +216,7 @@ func (w keyWrite) check(o options) *Error {
 	if e := checkKey(w.operation, w.key); e != nil {
 		return e
 	}
-	if e := o.checkIdempotencyKey(w.operation, w.key); e != nil {
+	if e := o.checkRetry(w.operation, w.key); e != nil {
 		return e
 	}
 	isDelete := w.method == http.MethodDelete

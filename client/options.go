@@ -1,8 +1,6 @@
 package client
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
@@ -19,6 +17,8 @@ type Option func(*options)
 type options struct {
 	condition           condition
 	revision            uint64
+	writeID             wire.WriteID
+	hasWriteID          bool
 	idempotencyKey      string
 	emptyIdempotencyKey bool
 	onlyThisCall        bool
@@ -68,9 +68,9 @@ func IfAbsent() Option { return withCondition(ifAbsent, 0) }
 // IfChanged makes a Get return ErrNotModified instead of the value if the key is still at revision.
 func IfChanged(revision uint64) Option { return withCondition(ifChanged, revision) }
 
-// IdempotencyKey makes a write execute at most once, no matter how often it is sent within ten
-// minutes (two minutes under heavy load). An idempotency key has 1 to 255 visible ASCII characters,
-// and must be unique to this write.
+// IdempotencyKey makes a write execute at most once, even if different calls or processes send it
+// within wire.IdempotencyKeyLifetime. The retries of one call are safe without this option. An
+// idempotency key has 1 to 255 visible ASCII characters, and must be unique to this write.
 //
 // The client has to assume that an earlier call may have used the same idempotency key and applied
 // the write. So if the cluster is busy, full or unreachable, the outcome is unknown instead of
@@ -79,26 +79,29 @@ func IdempotencyKey(key string) Option {
 	return func(o *options) { o.idempotencyKey, o.emptyIdempotencyKey = key, key == "" }
 }
 
+// WriteID sends a write with the given id. To learn the outcome of a write that has failed with
+// ErrUnknownOutcome, make the same call again with the Error.WriteID of that failure, within
+// wire.WriteIDLifetime of the start of the first call. The write is then executed at most once. As
+// with IdempotencyKey, the client assumes that an earlier call may have applied the write.
+func WriteID(id wire.WriteID) Option { return func(o *options) { o.writeID, o.hasWriteID = id, true } }
+
 // OnlyThisCall makes the reported outcome describe only this call, ignoring any earlier calls with
-// the same idempotency key. Use it if the idempotency key is new, or if you track the outcomes of
-// earlier calls yourself.
+// the same idempotency key or write id. Use it if there was no such call, or if you track the
+// outcomes of earlier calls yourself.
 func OnlyThisCall() Option { return func(o *options) { o.onlyThisCall = true } }
 
-// Once gives a write a new random idempotency key. It has the effect of Config.AutoIdempotency on a
-// single call.
-func Once() Option {
-	return func(o *options) { o.idempotencyKey, o.onlyThisCall = NewIdempotencyKey(), true }
-}
+// isRepeatable reports whether the caller has given a write id or an idempotency key.
+func (o options) isRepeatable() bool { return o.hasWriteID || o.idempotencyKey != "" }
 
-// withEarlierCalls adds the idempotency key to the error of a write. If the write failed before a
-// server looked up the idempotency key, an earlier call may have applied the write, so the outcome
-// becomes unknown (unless OnlyThisCall is set).
+// withEarlierCalls adds the caller's write id or idempotency key to the error of a write. If the
+// write failed before a server looked for an earlier execution, an earlier call may have applied
+// the write, so the outcome becomes unknown (unless OnlyThisCall is set).
 func (o options) withEarlierCalls(failure *Error) *Error {
-	failure.IdempotencyKey = o.idempotencyKey
-	if o.idempotencyKey != "" && !o.onlyThisCall && failure.Outcome == wire.NotApplied &&
+	failure.WriteID, failure.IdempotencyKey = o.writeID, o.idempotencyKey
+	if o.isRepeatable() && !o.onlyThisCall && failure.Outcome == wire.NotApplied &&
 		(failure.Status == 0 || failure.Code.IsTemporary()) {
 		failure.Outcome = wire.Unknown
-		failure.Detail = "this call had no effect, but an earlier one with its idempotency key may have: " +
+		failure.Detail = "this call had no effect, but an earlier call with the same write may have: " +
 			failure.Detail
 	}
 	return failure
@@ -131,13 +134,6 @@ func Consistency(c wire.Consistency) Option { return func(o *options) { o.consis
 // MaxStale makes a read bounded: what it returns was current at most d ago.
 func MaxStale(d time.Duration) Option {
 	return func(o *options) { o.consistency, o.maxStale = wire.Bounded, d }
-}
-
-// NewIdempotencyKey returns a random idempotency key of 32 characters.
-func NewIdempotencyKey() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
-	return hex.EncodeToString(b[:])
 }
 
 func (c *Client) optionsOf(list []Option) options {
@@ -191,13 +187,21 @@ func (o options) checkCondition(operation, key string) *Error {
 	return nil
 }
 
-// checkIdempotencyKey refuses an invalid idempotency key. An empty idempotency key usually comes
-// from a variable that was not set; if it were ignored, a repeated call would write twice.
-func (o options) checkIdempotencyKey(operation, key string) *Error {
-	if o.idempotencyKey == "" && !o.emptyIdempotencyKey {
-		return nil
+// checkRetry refuses an invalid write id or idempotency key. An empty value usually comes from a
+// variable that was not set; if it were ignored, a repeated call would write twice.
+func (o options) checkRetry(operation, key string) *Error {
+	hasIdempotencyKey := o.idempotencyKey != "" || o.emptyIdempotencyKey
+	switch {
+	case o.hasWriteID && hasIdempotencyKey:
+		return refuse(operation, key, wire.CodeInvalidRequest,
+			"WriteID and IdempotencyKey exclude each other: give one")
+	case o.hasWriteID && !o.writeID.IsValid():
+		return refuse(operation, key, wire.CodeInvalidRequest,
+			"the write id is empty: give the Error.WriteID of the call that you want to repeat")
+	case hasIdempotencyKey:
+		return checkIdempotencyKey(operation, key, o.idempotencyKey)
 	}
-	return checkIdempotencyKey(operation, key, o.idempotencyKey)
+	return nil
 }
 
 // checkExpiry rejects an expiry that the servers would reject. A TTL of 0 is an error and does not

@@ -44,6 +44,8 @@ func del(ctx context.Context, c *Client) error {
 // of the whole operation.
 func TestOutcomeCoversAllAttempts(t *testing.T) {
 	steps := func(list ...http.HandlerFunc) []http.HandlerFunc { return list }
+	// A split has no write id, so it must not be repeated after an unknown outcome.
+	split := func(ctx context.Context, c *Client) error { return errorOf(c.SplitShard(ctx, 0)) }
 	tests := map[string]struct {
 		do       write
 		steps    []http.HandlerFunc
@@ -60,17 +62,26 @@ func TestOutcomeCoversAllAttempts(t *testing.T) {
 		"put refused, then applied": {
 			put, steps(retrySoon(wire.CodeNoLeader), retrySoon(wire.CodeOverloaded), done(201)), wire.Applied, nil, 3,
 		},
-		"put hung up": {put, steps(hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put refused, then hung up": {
-			put, steps(retrySoon(wire.CodeNoLeader), hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 2,
+		"put hung up": {put, steps(hangUp, done(200)), wire.Applied, nil, 2},
+		"put hung up, then full disk": {
+			put, steps(hangUp, problem(wire.CodeDiskFull)), wire.Unknown, ErrUnknownOutcome, 2,
 		},
-		"put 504": {
-			put, steps(problem(wire.CodeUnknownOutcome), done(200)), wire.Unknown, ErrUnknownOutcome, 1,
+		"put through all troubles": {
+			put,
+			steps(problem(wire.CodeUnknownOutcome), bare(502), bare(503), bare(429), bare(500), done(200)),
+			wire.Applied,
+			nil,
+			6,
 		},
-		"put 502 of a proxy":              {put, steps(bare(502), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 503 of a proxy":              {put, steps(bare(503), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 429 of a proxy":              {put, steps(bare(429), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
-		"put 500 of a proxy":              {put, steps(bare(500), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"split refused, then hung up": {
+			split, steps(retrySoon(wire.CodeNoLeader), hangUp, done(200)), wire.Unknown, ErrUnknownOutcome, 2,
+		},
+		"split 504": {
+			split, steps(problem(wire.CodeUnknownOutcome), done(200)), wire.Unknown, ErrUnknownOutcome, 1,
+		},
+		"split 502 of a proxy":            {split, steps(bare(502), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"split 503 of a proxy":            {split, steps(bare(503), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
+		"split 429 of a proxy":            {split, steps(bare(429), done(200)), wire.Unknown, ErrUnknownOutcome, 1},
 		"put 200 of a stranger":           {put, steps(bare(200)), wire.Unknown, ErrUnknownOutcome, 1},
 		"put 307 is not followed":         {put, steps(bare(307)), wire.Unknown, ErrUnknownOutcome, 1},
 		"put 400 before any handler":      {put, steps(bare(400)), wire.NotApplied, ErrNotApplied, 1},
@@ -101,7 +112,7 @@ func TestOutcomeCoversAllAttempts(t *testing.T) {
 		},
 		"delete of an absent key": {del, steps(problem(wire.CodeNotFound)), wire.NotApplied, ErrNotFound, 1},
 		"delete hung up": {
-			del, steps(hangUp, problem(wire.CodeNotFound)), wire.Unknown, ErrUnknownOutcome, 1,
+			del, steps(hangUp, problem(wire.CodeNotFound)), wire.NotApplied, ErrNotFound, 2,
 		},
 		"get absent":                 {get, steps(absent), wire.Applied, ErrNotFound, 1},
 		"get not modified":           {getIfChanged, steps(unmodified), wire.Applied, ErrNotModified, 1},
@@ -177,7 +188,7 @@ func testUnansweredWriteIsUnknown(t *testing.T) {
 	silent := func(http.ResponseWriter, *http.Request) { <-release }
 	c, s := serveInMemory(t, func(c *Config) { c.AttemptTimeout = 50 * time.Millisecond }, silent)
 	err := put(testContext(t), c)
-	if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) || len(s.requests()) != 1 {
+	if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) || len(s.requests()) < 2 {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -221,7 +232,7 @@ func TestCutErrorReplyIsRepeated(t *testing.T) {
 		t.Errorf("create: %v", err)
 	}
 	c, s := serve(t, nil, cut(http.StatusGatewayTimeout, wire.Unknown), done(http.StatusOK))
-	if _, err := c.Put(t.Context(), "k", nil); !errors.Is(err, ErrUnknownOutcome) || len(s.requests()) != 1 {
+	if _, err := c.Put(t.Context(), "k", nil); err != nil || len(s.requests()) != 2 {
 		t.Errorf("put: %v after %d requests", err, len(s.requests()))
 	}
 }

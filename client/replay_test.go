@@ -155,15 +155,6 @@ func TestIdempotencyKeyArrives(t *testing.T) {
 	if got := s.requests()[0].header.Get(wire.HeaderIdempotencyKey); got != "id-1" {
 		t.Fatalf("%s: %q", wire.HeaderIdempotencyKey, got)
 	}
-	auto, s := serve(t, func(c *Config) { c.AutoIdempotency = true }, hangUp, done(200))
-	if err := put(testContext(t), auto); err != nil {
-		t.Fatal(err)
-	}
-	first := s.requests()[0].header.Get(wire.HeaderIdempotencyKey)
-	second := s.requests()[1].header.Get(wire.HeaderIdempotencyKey)
-	if len(first) != 32 || first != second {
-		t.Fatalf("keys %q and %q", first, second)
-	}
 }
 
 // TestCutValueIsAnError: the connection is closed in the middle of a value.

@@ -67,9 +67,9 @@ func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 }
 
 // ofAttempt converts the outcome in a reply into the outcome of that attempt alone. If a write has
-// an idempotency key, the server reports a temporary refusal as unknown, because it cannot tell
-// whether an earlier attempt was applied. The refused attempt itself was not applied, and the
-// client tracks earlier attempts on its own. problem may be nil.
+// a write id or an idempotency key, the server reports a temporary refusal as unknown, because it
+// cannot tell whether an earlier attempt was applied. The refused attempt itself was not applied,
+// and the client tracks earlier attempts on its own. problem may be nil.
 func ofAttempt(said wire.Outcome, problem *wire.Problem) wire.Outcome {
 	if said == wire.Unknown && problem != nil && problem.Outcome == said && problem.Code.IsTemporary() {
 		return wire.NotApplied

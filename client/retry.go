@@ -16,11 +16,10 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// keyProofTime is how long after the first attempt the client can rely on the servers to remember
-// an idempotency key. Within this time, a reply to a retry also proves the outcome of the first
-// attempt. The servers keep an idempotency key for at least two minutes under any load; the margin
-// allows for clock drift.
-const keyProofTime = 100 * time.Second
+// repeatFor is how long after the first attempt the client can rely on the servers to remember a
+// write. Within this time, a reply to a retry also proves the outcome of the first attempt. The
+// margin allows for clock drift and for the time that a request spends in the network.
+const repeatFor = wire.WriteIDLifetime - 20*time.Second
 
 // wrongClusterRounds is how many times each endpoint is tried while all attempts reach the wrong
 // cluster. One round is not enough, because behind a load balancer only a single server may belong
@@ -106,6 +105,7 @@ type failedAttempt struct {
 func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error {
 	failure := last.failure
 	proved := s.provedBy(failure) // must come before record, which adds this attempt to the earlier attempts
+	failure.mayBeAppliedEarlier = s.mayBeApplied
 	s.record(failure)
 	again := s.mayRepeat(failure) && failure.Attempts != s.policy.MaxAttempts
 	wait := s.policy.wait(failure.Attempts-1, failure, last.otherNext)
@@ -152,7 +152,7 @@ func longestOverloadWait(ctx context.Context, last failedAttempt) time.Duration 
 // if no earlier attempt can have been applied, or if the server's answer also covers the earlier
 // attempts.
 func (s *attempts) provedBy(failure *Error) bool {
-	return !s.mayBeApplied || (s.request.keyProves(failure) && time.Since(s.start) < keyProofTime)
+	return !s.mayBeApplied || (s.request.coversEarlierAttempts(failure) && time.Since(s.start) < repeatFor)
 }
 
 func (s *attempts) record(failure *Error) {
@@ -174,11 +174,10 @@ func (s *attempts) record(failure *Error) {
 }
 
 // mayRepeat reports whether a retry after failure is safe and may succeed. Once an attempt may have
-// been applied, a retry is safe only as long as the servers are certain to remember the idempotency
-// key.
+// been applied, a retry is safe only as long as the servers are certain to remember the write.
 func (s *attempts) mayRepeat(failure *Error) bool {
-	keyHolds := !s.mayBeApplied || time.Since(s.start) < keyProofTime
-	return keyHolds && s.request.repeatableAfter(failure, s.mayBeApplied) &&
+	isRemembered := !s.mayBeApplied || time.Since(s.start) < repeatFor
+	return isRemembered && s.request.repeatableAfter(failure, s.mayBeApplied) &&
 		!errors.Is(failure.Err, http.ErrSchemeMismatch)
 }
 
@@ -222,21 +221,21 @@ func (e *Error) withReason(told *Error) *Error {
 	return e
 }
 
-// keyProves reports whether e also determines the outcome of earlier attempts. For a write with an
-// idempotency key, the servers record the result of the first execution and return it to every
-// retry. They do not record refusals that come before the execution, such as 429 and 503.
-func (r *request) keyProves(e *Error) bool {
-	// a transaction across shards can be refused without a record under its idempotency key
-	if r.operation == transactionOperation {
-		return r.idempotencyKey != "" && e.Code == wire.CodeIdempotencyMismatch
+// coversEarlierAttempts reports whether e also determines the outcome of earlier attempts. For a
+// write with a write id or an idempotency key, the servers record the result of the first execution
+// and return it to every retry. They do not record refusals that come before the execution, such as
+// 429 and 503.
+func (r *request) coversEarlierAttempts(e *Error) bool {
+	if r.operation == transactionOperation { // a transaction across shards can be refused without a record
+		return r.isIdentified() && (e.Code == wire.CodeWriteIDReused || e.Code == wire.CodeIdempotencyMismatch)
 	}
-	return r.idempotencyKey != "" && recorded(e.Code)
+	return r.isIdentified() && recorded(e.Code)
 }
 
 func recorded(code wire.Code) bool {
 	switch code {
-	case wire.CodePreconditionFailed, wire.CodeNotFound, wire.CodeIdempotencyMismatch, wire.CodeNotANumber,
-		wire.CodeNumberRange:
+	case wire.CodePreconditionFailed, wire.CodeNotFound, wire.CodeNotANumber, wire.CodeNumberRange,
+		wire.CodeWriteIDReused, wire.CodeIdempotencyMismatch:
 		return true
 	}
 	return false

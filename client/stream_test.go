@@ -192,13 +192,13 @@ func TestBatchOutcomes(t *testing.T) {
 			plain, []http.HandlerFunc{retrySoon(wire.CodeOverloaded), all}, []wire.Outcome{a, a, a}, 2, false,
 		},
 		"one refused":       {plain, []http.HandlerFunc{refused(wire.CodeDiskFull)}, []wire.Outcome{n, a, a}, 1, false},
-		"plain hung up":     {plain, []http.HandlerFunc{hangUp, all}, []wire.Outcome{u, u, n}, 1, true},
+		"plain hung up":     {plain, []http.HandlerFunc{hangUp, all}, []wire.Outcome{a, a, a}, 2, false},
 		"key twice hung up": {twice, []http.HandlerFunc{hangUp, all}, []wire.Outcome{u, u, n}, 1, true},
-		"plain cut": {
-			plain, []http.HandlerFunc{cutAfter(result(0, a, "")), all}, []wire.Outcome{a, u, n}, 1, true,
+		"key twice cut": {
+			twice, []http.HandlerFunc{cutAfter(result(0, a, "")), all}, []wire.Outcome{a, u, n}, 1, true,
 		},
 		"result missing": {
-			plain, []http.HandlerFunc{lines(false, result(0, a, ""), end(1, ""))}, []wire.Outcome{a, u, n}, 1, true,
+			twice, []http.HandlerFunc{lines(false, result(0, a, ""), end(1, ""))}, []wire.Outcome{a, u, n}, 1, true,
 		},
 		"keyed hung up, then done": {keyed, []http.HandlerFunc{hangUp, all}, []wire.Outcome{a, a, a}, 2, false},
 		"keyed hung up, then no space": {

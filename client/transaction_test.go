@@ -14,37 +14,24 @@ import (
 func TestTransactionAfterLostReply(t *testing.T) {
 	get, put := wire.BatchOperation{Op: "get", Key: []byte("a")}, wire.BatchOperation{Op: "put", Key: []byte("a")}
 	for name, test := range map[string]struct {
-		automatic bool
-		request   wire.TransactionRequest
-		repeated  bool
-		hasKey    bool
+		request wire.TransactionRequest
+		hasID   bool
 	}{
-		"reads": {true, wire.TransactionRequest{Then: []wire.BatchOperation{get}}, true, false},
-		"reads, no keys": {
-			false,
-			wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{get}},
-			true,
-			false,
+		"reads":  {wire.TransactionRequest{Then: []wire.BatchOperation{get}}, false},
+		"writes": {wire.TransactionRequest{Then: []wire.BatchOperation{put}}, true},
+		"writes in else": {
+			wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{put}}, true,
 		},
-		"writes": {true, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, true, true},
-		"writes in one of two": {
-			true,
-			wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{put}},
-			true,
-			true,
-		},
-		"writes, no keys": {false, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, s := serve(t, func(c *Config) { c.AutoIdempotency = test.automatic }, hangUp,
-				value(`{"succeeded":true,"results":[]}`))
+			c, s := serve(t, nil, hangUp, value(`{"succeeded":true,"results":[]}`))
 			reply, err := c.Transact(testContext(t), test.request)
-			if test.repeated != reply.Succeeded || (!test.repeated && !errors.Is(err, ErrUnknownOutcome)) {
+			if !reply.Succeeded {
 				t.Errorf("%+v, %v", reply, err)
 			}
 			for _, r := range s.requests() {
-				if has := r.header.Get(wire.HeaderIdempotencyKey) != ""; has != test.hasKey {
-					t.Errorf("it has an idempotency key: %t", has)
+				if has := r.header.Get(wire.HeaderWriteID) != ""; has != test.hasID {
+					t.Errorf("it has a write id: %t", has)
 				}
 			}
 		})

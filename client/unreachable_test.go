@@ -5,7 +5,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"syscall"
@@ -101,22 +100,5 @@ func TestRestartingNodeIsRetried(t *testing.T) {
 	}, busy, done(http.StatusOK))
 	if _, err := c.Put(t.Context(), "k", nil); err != nil || *count != 5 {
 		t.Errorf("%d connections: %v", *count, err)
-	}
-}
-
-// TestErrorNamesTheIdempotencyKey: also a key that the client has made, so that the operation can
-// be looked up.
-func TestErrorNamesTheIdempotencyKey(t *testing.T) {
-	hangUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
-	c, s := serve(t, func(config *Config) { config.AutoIdempotency, config.Retry.MaxAttempts = true, 2 }, hangUp)
-	for given, options := range map[string][]Option{"": nil, "mine": {IdempotencyKey("mine")}} {
-		_, err := c.Delete(t.Context(), "k", options...)
-		var failure *Error
-		requests := s.requests()
-		sent := requests[len(requests)-1].header.Get(wire.HeaderIdempotencyKey)
-		if !errors.As(err, &failure) || failure.Outcome != wire.Unknown || sent == "" ||
-			failure.IdempotencyKey != sent || (given != "" && sent != given) {
-			t.Error(fmt.Sprintf("given %q, sent %q:", given, sent), err)
-		}
 	}
 }

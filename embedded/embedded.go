@@ -96,10 +96,9 @@ func (n *Node) start(ctx context.Context, config Config) (err error) {
 		return err
 	}
 	n.client, err = client.New(client.Config{
-		Endpoints:       []string{n.URL()},
-		Token:           token,
-		Dial:            n.dial,
-		AutoIdempotency: true,
+		Endpoints: []string{n.URL()},
+		Token:     token,
+		Dial:      n.dial,
 	})
 	if err != nil {
 		return err
@@ -114,7 +113,7 @@ func (n *Node) dial(ctx context.Context, address string) (net.Conn, error) {
 	return network.Dial(ctx, address)
 }
 
-// Client returns a client of the node, with client.Config.AutoIdempotency set. After Close, its
+// Client returns a client of the node. After Close, its
 // calls and watches fail with client.ErrClosed.
 func (n *Node) Client() *client.Client { return n.client }
 

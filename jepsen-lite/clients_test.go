@@ -96,10 +96,9 @@ func startSecuredCluster(t *testing.T, flags ...string) securedCluster {
 	c := newClusterWith(t, cluster.Options{TLS: true, Flags: flags})
 	check(t, c.Start(within(t, time.Minute)))
 	goClient, err := client.New(client.Config{
-		Endpoints:       c.Endpoints(),
-		Token:           c.Token(),
-		TLS:             c.TLS(),
-		AutoIdempotency: true,
+		Endpoints: c.Endpoints(),
+		Token:     c.Token(),
+		TLS:       c.TLS(),
 	})
 	check(t, err)
 	t.Cleanup(func() { goClient.Close() })

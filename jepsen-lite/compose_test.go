@@ -200,10 +200,9 @@ func (d *deployment) administer(ctx context.Context, t *testing.T) {
 	}
 	var err error
 	d.kv, err = client.New(client.Config{
-		Endpoints:       []string{d.URL()},
-		AutoIdempotency: true,
-		Timeout:         time.Minute,
-		AttemptTimeout:  5 * time.Second,
+		Endpoints:      []string{d.URL()},
+		Timeout:        time.Minute,
+		AttemptTimeout: 5 * time.Second,
 	})
 	check(t, err)
 }

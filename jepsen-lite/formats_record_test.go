@@ -124,7 +124,8 @@ func (m *fixtureMaker) write(round string) {
 	m.do("DELETE", "/v1/kv?prefix="+prefix+"prefix/", "")
 	m.record(m.do("POST", "/v1/batch",
 		fmt.Sprintf(`{"op":"put","key":"%sbatched","value":"1","if_absent":true,"idempotency_key":"%[1]sbatch"}
-{"op":"put","key":"%[1]snumbered","value":"1","idempotency_key":"%[1]sstream","idempotency_number":1}`, prefix)))
+{"op":"put","key":"%[1]snumbered","value":"1","write_id":"%016[2]x-1-00000000"}`,
+			prefix, len(prefix))))
 	m.record(recordedCall{
 		Method: "PUT",
 		Path:   "/v1/kv/" + prefix + "plain",

@@ -141,10 +141,9 @@ func TestImportWords(t *testing.T) {
 	c := startCluster(t, 3, 3)
 	ctx := within(t, time.Duration(size(3, 20))*time.Minute)
 	importer, err := client.New(client.Config{
-		Endpoints:       c.Endpoints(),
-		AutoIdempotency: true,
-		Timeout:         2 * time.Minute,
-		AttemptTimeout:  5 * time.Second,
+		Endpoints:      c.Endpoints(),
+		Timeout:        2 * time.Minute,
+		AttemptTimeout: 5 * time.Second,
 	})
 	check(t, err)
 	defer importer.Close()

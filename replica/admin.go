@@ -25,7 +25,28 @@ func (a *Admin) Status(context.Context) (wire.NodeStatus, error) {
 	status := a.controller.Status()
 	status.Version, status.APIAddress = a.opt.Version, a.opt.APIAddress
 	status.NeedsSplitSnapshot = a.controller.FromSplit() && !a.controller.HasSnapshot()
+	status.OverWriterShare = a.refusedTokens(store.WritersFull)
+	status.OverIdempotencyShare = a.refusedTokens(store.IdempotencyFull)
 	return status, nil
+}
+
+// refusedTokens returns the names of the tokens whose writes were recently refused with code. An
+// account that belongs to no stored token gets the name "".
+func (a *Admin) refusedTokens(code store.Code) (names []string) {
+	var tokens []wire.Token
+	if a.opt.Tokens != nil {
+		tokens = a.opt.Tokens()
+	}
+	for _, account := range a.controller.RefusedAccounts(code) {
+		name := ""
+		for _, token := range tokens {
+			if store.AccountOf(token.Name) == account {
+				name = token.Name
+			}
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // Transfer hands the shard's leadership to the node named to, or to the best voter if to is "", and

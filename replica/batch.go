@@ -67,17 +67,10 @@ type batchRun struct {
 	gets   []int        // positions of the requests that wait for the read
 
 	// These are nil in an auto-batch.
-	readKeys map[string]bool     // the keys that the current phase will read
-	numbers  map[sequence]uint64 // the last sequence number that was used in each sequence
+	readKeys map[string]bool   // the keys that the current phase will read
+	numbers  map[uint64]uint64 // for each writer, the number of its last write so far
 	// noOps has the commands of the writes that wait for the read, by position in the batch.
 	noOps map[int]store.Command
-}
-
-// sequence identifies a series of writes that have the same idempotency key, belong to the same
-// slot, and carry increasing sequence numbers.
-type sequence struct {
-	key  string
-	slot store.Slot
 }
 
 type batchWrite struct {
@@ -87,8 +80,7 @@ type batchWrite struct {
 }
 
 // runAtOnce executes an auto-batch, whose requests are independent and need no order. It returns
-// the error of the shared read. The commands are not marked as Batched, so their idempotency keys
-// count against the capacity for single writes.
+// the error of the shared read.
 func (b *batchRun) runAtOnce(ctx context.Context) error {
 	for i, req := range b.requests {
 		b.start(ctx, i, req.Command())
@@ -136,7 +128,7 @@ func (b *batchRun) sendAlone(at int, reason string) {
 // all its gets, so that each get sees every earlier write. A write to a key that the current phase
 // will read starts a new phase, so that no get sees a later write.
 func (b *batchRun) runInOrder(ctx context.Context) {
-	b.readKeys, b.numbers = map[string]bool{}, map[sequence]uint64{}
+	b.readKeys, b.numbers = map[string]bool{}, map[uint64]uint64{}
 	b.noOps = map[int]store.Command{}
 	for i, req := range b.requests {
 		if ctx.Err() != nil {
@@ -158,22 +150,20 @@ func (b *batchRun) runInOrder(ctx context.Context) {
 	b.endPhase(ctx)
 }
 
-// nextCommand returns the command for req, with the two fields that depend on the batch: Batched,
-// and After, the sequence number of the previous write in the same sequence. If that previous write
-// is lost, After makes the state machine refuse this write too. Otherwise a retry of the lost write
-// would be mistaken for a duplicate, because a higher number would already have been applied.
+// nextCommand returns the command for req, with After set to the number of the previous write of
+// the same writer. If that previous write is lost, After makes the state machine refuse this write
+// too. Otherwise the lost write could not be sent again, because a higher number would already have
+// been executed.
 func (b *batchRun) nextCommand(req *kv.Request) store.Command {
 	command := req.Command()
-	command.Batched = len(b.requests) > 1
-	if command.Number > 0 && !req.Operation.Reads() && !b.hasMoved(req.Key) {
-		in := sequence{req.IdempotencyKey, store.SlotOf(req.Key)}
-		command.After = b.numbers[in]
-		b.numbers[in] = command.Number
+	if id := req.WriteID; !id.IsZero() && !req.Operation.Reads() && !b.hasMoved(req.Key) {
+		command.After = b.numbers[id.Writer]
+		b.numbers[id.Writer] = id.Number
 	}
 	return command
 }
 
-// commandAt returns the command of a write that waits for the read. The command keeps the fields
+// commandAt returns the command of a write that waits for the read. The command keeps the field
 // that nextCommand has set, because the write may have to be proposed after all.
 func (b *batchRun) commandAt(at int) store.Command {
 	if b.options.Auto {
@@ -182,8 +172,8 @@ func (b *batchRun) commandAt(at int) store.Command {
 	return b.noOps[at]
 }
 
-// hasMoved reports whether the key has moved to another shard. A write to such a key belongs to
-// that shard's sequence, not to this shard's.
+// hasMoved reports whether the key has moved to another shard. This shard will never execute a
+// write to such a key, so no later write may wait for that write.
 func (b *batchRun) hasMoved(key []byte) bool {
 	view := b.replica.controller.View()
 	return !view.Owns(key) && view.Ownership().MovedTo(store.BucketOf(key)) != 0

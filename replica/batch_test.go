@@ -31,19 +31,19 @@ func lockKey(t *testing.T, r *Replica, key []byte) (unlock func()) {
 	}
 }
 
-// There is no space for a new idempotency key, so both numbered writes of a batch seem to change
+// There is no space for a new writer, so both numbered writes of a batch seem to change
 // nothing. The first write is refused. Space becomes free before the second write has its turn. If
 // the second write were executed, the client would repeat the first write, get
-// "idempotency-number-passed", and conclude that the first write was stored.
+// "write-id-passed", and conclude that the first write was stored.
 func TestNumberedWriteDoesNotPassARefusedWrite(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		r := leadingReplica(t)
-		numbered := func(idempotencyKey string, number uint64) *kv.Request {
-			key := fmt.Appendf(nil, "%d-k", number) // all in one slot
-			return &kv.Request{Operation: kv.Put, Key: key, IdempotencyKey: idempotencyKey, IdempotencyNumber: number}
+		numbered := func(writer, number uint64) *kv.Request {
+			retry := kv.Retry{WriteID: wire.WriteID{Writer: writer, Number: number}}
+			return &kv.Request{Operation: kv.Put, Key: fmt.Appendf(nil, "%d-k", number), Retry: retry}
 		}
 		for i, isFull := 0, false; !isFull; i++ {
-			reply, err := r.Execute(t.Context(), numbered(fmt.Sprint("filler", i), 9))
+			reply, err := r.Execute(t.Context(), numbered(2+uint64(i), 9))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,10 +57,10 @@ func TestNumberedWriteDoesNotPassARefusedWrite(t *testing.T) {
 			synctest.Wait()
 			unlockDeleted := lockKey(t, r, deleted)
 			unlockAwaited()
-			time.Sleep(2 * store.IdempotencyFloor * time.Millisecond)
+			time.Sleep(2 * wire.WriteIDLifetime)
 			unlockDeleted()
 		}()
-		first, second := numbered("import", 1), numbered("import", 2)
+		first, second := numbered(1, 1), numbered(1, 2)
 		batch := []*kv.Request{first, {Operation: kv.Delete, Key: deleted}, second, {Operation: kv.Get, Key: awaited}}
 		results, err := r.ExecuteBatch(t.Context(), batch, kv.BatchOptions{})
 		if err != nil {

@@ -18,6 +18,8 @@ type Options struct {
 	// ClusterID distinguishes clusters that have the same name. By default it is derived from the
 	// disk ids of the members of shard 0.
 	ClusterID string
+	// Tokens returns the tokens of the cluster, so that the status can name them. It may be nil.
+	Tokens func() []wire.Token
 }
 
 // Replica implements kv.Replica on top of a controller. It runs two background goroutines while any

@@ -54,7 +54,7 @@ func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
 		}
 		shard, err := routing.ShardOf(item.Request.Key)
 		if o.Auto {
-			if item.Err = cmp.Or(err, b.admitToAutoBatch(&item.Request, shard)); item.Err != nil {
+			if item.Err = cmp.Or(err, b.admitToAutoBatch(shard)); item.Err != nil {
 				continue
 			}
 		} else if err != nil {
@@ -70,13 +70,10 @@ func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
 	return nil
 }
 
-// admitToAutoBatch returns an error if req cannot be part of the auto-batch. All operations of an
-// auto-batch must belong to one shard, so that no operation waits for another shard.
-func (b *batch) admitToAutoBatch(req *kv.Request, shard wire.Shard) error {
+// admitToAutoBatch returns an error if an operation for shard cannot be part of the auto-batch. All
+// operations of an auto-batch must belong to one shard, so that none waits for another shard.
+func (b *batch) admitToAutoBatch(shard wire.Shard) error {
 	switch {
-	case req.IdempotencyNumber > 0:
-		return wire.Invalid("an auto-batch has no order, so it takes no idempotency_number: leave out %s",
-			wire.AutoBatchQuery)
 	case len(b.groups) == 0:
 	case shard != b.groups[0].shard:
 		return kv.SendAlone("the key belongs to a different shard than the first key of the auto-batch")
@@ -209,11 +206,9 @@ func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 //
 //   - An operation that is followed by an executed operation on the same key, because repeating it
 //     would change their order.
-//   - A write with an idempotency key that follows a write with an unknown outcome. If the earlier
-//     write was lost, the client will repeat it, and its lower sequence number would then make it
-//     look like a duplicate.
-//   - For the same reason, a write with an idempotency key that follows a refused write with a
-//     sequence number, if that write is not repeated here.
+//   - A write that follows a write of the same writer that was not applied and is not repeated
+//     here, or whose outcome is unknown. The client may send that earlier write again, and it could
+//     not be executed after a write with a higher number.
 func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
 	executed := map[string]int{} // for each key, the index of its last operation that had a final result
 	for i := range results {
@@ -221,17 +216,16 @@ func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
 			executed[string(requests[i].Key)] = i
 		}
 	}
-	mayComeLater := false
+	mayComeLater := map[uint64]bool{} // by writer
 	for i, req := range requests {
 		outcome, err := results[i].Reply.Outcome, results[i].Err
 		if err != nil {
 			outcome = wire.AsError(kv.FinalError(err)).Outcome()
 		}
-		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i &&
-			!(req.IdempotencyKey != "" && mayComeLater) {
+		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i && !mayComeLater[req.WriteID.Writer] {
 			positions = append(positions, i)
-		} else if outcome == wire.Unknown || (outcome == wire.NotApplied && req.IdempotencyNumber > 0) {
-			mayComeLater = true
+		} else if outcome != wire.Applied && !req.WriteID.IsZero() {
+			mayComeLater[req.WriteID.Writer] = true
 		}
 	}
 	return positions

@@ -15,31 +15,32 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 	const applied, moved, unknown = wire.Code(""), wire.CodeSlotMoved, wire.CodeUnknownOutcome
 	const refused = wire.CodeMisdirected
 	type operation struct {
-		key            string
-		result         wire.Code
-		idempotencyKey string
+		key    string
+		result wire.Code
+		writer uint64
 	}
 	for name, test := range map[string]struct {
 		operations []operation
 		want       []int
 	}{
-		"refused at the end": {[]operation{{"a", applied, ""}, {"a", refused, ""}, {"b", refused, ""}}, []int{1, 2}},
+		"refused at the end": {[]operation{{"a", applied, 0}, {"a", refused, 0}, {"b", refused, 0}}, []int{1, 2}},
 		"a later operation on the key was applied": {
-			[]operation{{"a", refused, ""}, {"b", refused, ""}, {"a", applied, ""}}, []int{1},
+			[]operation{{"a", refused, 0}, {"b", refused, 0}, {"a", applied, 0}}, []int{1},
 		},
-		"a later operation on the key is unknown": {[]operation{{"a", refused, ""}, {"a", unknown, ""}}, nil},
+		"a later operation on the key is unknown": {[]operation{{"a", refused, 0}, {"a", unknown, 0}}, nil},
 		"the key's slot moved": {
-			[]operation{{"a", applied, ""}, {"a", moved, ""}, {"a", moved, ""}}, []int{1, 2},
+			[]operation{{"a", applied, 0}, {"a", moved, 0}, {"a", moved, 0}}, []int{1, 2},
 		},
-		"an earlier operation is unknown": {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
-		"an earlier one is unknown, this is sequenced": {
-			[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2},
+		"an earlier operation is unknown": {[]operation{{"a", unknown, 0}, {"a", refused, 0}}, []int{1}},
+		"an earlier write of the same writer is unknown": {
+			[]operation{{"a", unknown, 1}, {"a", refused, 1}, {"b", refused, 2}, {"c", refused, 0}}, []int{2, 3},
 		},
 	} {
 		var items []*kv.Request
 		var results []kv.Result
 		for _, o := range test.operations {
-			item := &kv.Request{Key: []byte(o.key), IdempotencyKey: o.idempotencyKey}
+			item := &kv.Request{Key: []byte(o.key)}
+			item.WriteID.Writer = o.writer
 			result := kv.Result{}
 			if o.result != applied {
 				result.Err = &wire.Error{Code: o.result}
@@ -55,8 +56,8 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 // If the later write were sent to the new owner, the earlier one would look like a duplicate there.
 func TestSequencedWriteDoesNotOvertakeARefusedOne(t *testing.T) {
 	requests := []*kv.Request{
-		{Key: []byte("1a"), IdempotencyKey: "k", IdempotencyNumber: 1},
-		{Key: []byte("2a"), IdempotencyKey: "k", IdempotencyNumber: 2},
+		{Key: []byte("1a"), Retry: kv.Retry{WriteID: wire.WriteID{Writer: 1, Number: 1}}},
+		{Key: []byte("2a"), Retry: kv.Retry{WriteID: wire.WriteID{Writer: 1, Number: 2}}},
 	}
 	results := []kv.Result{
 		{Reply: kv.Reply{Outcome: wire.NotApplied, Code: wire.CodeLocked}},

@@ -38,19 +38,15 @@ func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.Op
 }
 
 // withoutCopies removes the duplicates that arise when a split copies a slot's idempotency rows to
-// both of its owners. For writes with sequence numbers it keeps the record with the highest number.
-// Otherwise it keeps the record of the older shard, whose receipt is the informative one: every
-// replica of the newer shard has had the write from the start.
+// both of its owners. It keeps the record of the older shard, whose receipt is the informative one:
+// every replica of the newer shard has had the write from the start.
 func withoutCopies(byShard []kv.OperationRecord) (kept []kv.OperationRecord) {
 	for _, o := range byShard {
-		at := slices.IndexFunc(kept, func(first kv.OperationRecord) bool {
-			return first.Slot == o.Slot &&
-				((first.Number > 0 && o.Number > 0) || (first.Result == o.Result && first.Time == o.Time))
+		isCopy := slices.ContainsFunc(kept, func(first kv.OperationRecord) bool {
+			return first.Slot == o.Slot && first.Result == o.Result && first.Time == o.Time
 		})
-		if at < 0 {
+		if !isCopy {
 			kept = append(kept, o)
-		} else if o.Number > kept[at].Number {
-			kept[at] = o
 		}
 	}
 	return kept

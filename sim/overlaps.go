@@ -91,10 +91,10 @@ func (p *featurePeriods) addRetries(logs oracles.CommittedLogs) {
 	for _, log := range logs {
 		for _, step := range log.Steps {
 			for i, c := range step.Commands {
-				switch request := [2]string{c.IdempotencyKey, string(c.Key)}; {
+				switch request := [2]string{c.IdempotencyKey + c.WriteID.String(), string(c.Key)}; {
 				case step.Results[i].Replayed && log.Shard == p.log.Shard:
 					p.add(overlap.Retry, first[request], log.Entry(step.Index).Committed)
-				case c.IdempotencyKey != "" && first[request] == 0:
+				case c.IsRepeatable() && first[request] == 0:
 					first[request] = log.Entry(step.Index).Sent
 				}
 			}

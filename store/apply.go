@@ -84,18 +84,18 @@ func (m *StateMachine) write(c *Command) Result {
 	case c.Kind == CommandForget:
 		return m.forgetDecision(c, r)
 	case c.Kind == CommandTransact && !m.state.mayLock(c, &r):
-		return m.replayOrRefuse(c, r)
+		if first, isRepeated := m.state.replay(c, r); isRepeated && r.Code == Locked {
+			return first
+		}
+		return r
 	case c.Kind != CommandTransact && m.state.slots[r.Slot].isLocked(c.Key):
 		r.Code = Locked
 		return r
 	case c.Kind == CommandRestore:
 		m.restore(c, &r)
 		return r
-	case c.IdempotencyKey != "":
-		return m.executeOnce(c, r)
 	}
-	m.execute(c, &r)
-	return r
+	return m.executeOnce(c, r)
 }
 
 // execute executes a client's write if its condition holds, and fills in the result r.

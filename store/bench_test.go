@@ -58,7 +58,7 @@ func benchmarkPuts(b *testing.B, size int, idempotencyKey string) {
 				}
 			}
 			entries[i] = AppendEntry(entries[i][:0], Entry{
-				Stopwatch: Reading{1, uint64(round) * IdempotencyLifetime},
+				Stopwatch: Reading{1, uint64(round) * idempotencyLifetime},
 				Commands:  commands,
 			})
 		}

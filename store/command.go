@@ -95,19 +95,20 @@ type Command struct {
 	TTL uint64
 	// Deadline, if not 0, is used instead of TTL. It is a wall-clock time in ms since 1970; see
 	// deadline.go.
-	Deadline       uint64
-	Step           int64   // increment: the amount to add
-	Bounds         *Bounds // increment: limits for the sum; nil allows any int64
-	Condition      Condition
-	Revision       Revision // with IfRevision
-	IdempotencyKey string   // "" = none
-	// Batched is true if the client sent this write together with others in one request.
-	Batched bool
-	// Number is a sequence number from 1 to MaxNumber, for clients that send many writes in order
-	// under one idempotency key; see checkNumber. It is 0 if the idempotency key belongs to this
-	// write alone. After, if not 0, is a lower sequence number that must already have been
-	// executed.
-	Number, After uint64
+	Deadline  uint64
+	Step      int64   // increment: the amount to add
+	Bounds    *Bounds // increment: limits for the sum; nil allows any int64
+	Condition Condition
+	Revision  Revision // with IfRevision
+
+	// A write or a transaction has at most one of WriteID and IdempotencyKey; see retries.go.
+	WriteID        wire.WriteID // zero: none
+	IdempotencyKey string       // "" = none
+	Account        Account      // the account that is charged for the stored result
+	// After, if not 0, is the number of an earlier write of the same writer that must already have
+	// been executed. It keeps the writes of a batch in order, as in Kafka's idempotent producer
+	// (KIP-98).
+	After uint64
 
 	// BaseRevision identifies a restore. CommandRestore stores its row, with Revision as the row's
 	// revision, only if the shard was prepared by a CommandPrepareRestore with the same

@@ -1,10 +1,8 @@
 package store
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"hash"
 	"math/bits"
 
 	"github.com/zeebo/xxh3"
@@ -45,16 +43,6 @@ func (s sum) digest() (d Digest) {
 	return d
 }
 
-// hasher computes fingerprints of requests without allocation. What it hashes is part of the
-// format: the fingerprints are stored in idempotency rows, which replicas compare.
-type hasher struct {
-	sha  hash.Hash
-	head []byte // all fields except the value
-	out  []byte
-}
-
-func newHasher() *hasher { return &hasher{sha: sha256.New()} }
-
 // Every hashed input begins with one of these bytes, which identifies the kind of input.
 const (
 	hashRow            = 'r'
@@ -62,6 +50,7 @@ const (
 	hashLock           = 'l'
 	hashDecision       = 'd'
 	hashIdempotencyRow = 'o'
+	hashWriterRow      = 'w'
 	hashRequest        = 'q'
 	hashSplitSnapshot  = 'p'
 )
@@ -81,33 +70,26 @@ func idempotencyRowSum(of Slot, o idempotencyRow) sum {
 }
 
 // fingerprint returns a hash that identifies a request. Requests have the same fingerprint if they
-// have the same kind, key, value, condition, revision, time to live, deadline, step and bounds.
-func (h *hasher) fingerprint(c *Command) uint64 {
+// have the same kind, key, value, condition, revision, time to live, deadline, step, bounds and
+// nonce. What it hashes is part of the format, because the rows that replicas compare contain
+// fingerprints.
+func fingerprint(c *Command) uint64 {
 	kind := c.Kind
 	if kind.isTransaction() {
 		kind = CommandTransact // a retry of the same transaction may use different commands, for example after a split
 	}
-	b := append(h.head[:0], hashRequest, byte(kind), byte(c.Condition))
-	b = binary.BigEndian.AppendUint64(b, uint64(c.Revision))
-	b = appendBytes(b, c.Key)
-	b = binary.BigEndian.AppendUint64(b, c.TTL)
-	b = binary.BigEndian.AppendUint64(b, c.Deadline)
-	b = binary.BigEndian.AppendUint64(b, uint64(c.Step))
+	var buffer [80]byte
+	b := append(buffer[:0], hashRequest, byte(kind), byte(c.Condition))
+	for _, n := range [...]uint64{
+		uint64(c.Revision), c.TTL, c.Deadline, uint64(c.Step), uint64(c.WriteID.Nonce), xxh3.Hash(c.Key),
+		xxh3.Hash(c.Value),
+	} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
 	if c.Bounds != nil {
-		b[2] |= flagBounded
 		b = appendBounds(b, c.Bounds)
 	}
-	h.head = b
-	return binary.BigEndian.Uint64(h.finish(c.Value))
-}
-
-// finish returns the hash of h.head followed by value. The result is valid until the next call.
-func (h *hasher) finish(value []byte) []byte {
-	h.sha.Reset()
-	h.sha.Write(h.head)
-	h.sha.Write(value)
-	h.out = h.sha.Sum(h.out[:0])
-	return h.out
+	return xxh3.Hash(b)
 }
 
 func toSum(b []byte) sum {

@@ -117,7 +117,7 @@ func TestAllOfAKeyGoesWithIt(t *testing.T) {
 			Transaction: &Transaction{ID: TransactionID{id}, Decision: ExecuteThen},
 		}
 	}
-	do(t, m, 1, write, put(string(leaves), "1").under("stream").in(5, 0), write, put(string(stays), "1"), decide(9),
+	do(t, m, 1, write, put(string(leaves), "1").by(1, 5), write, put(string(stays), "1"), decide(9),
 		prepare(1, leaves), decide(1))
 	do(t, m, 1, dividing(1, 2, BucketRange(BucketOf(leaves), BucketOf(leaves))))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
@@ -133,10 +133,10 @@ func TestAllOfAKeyGoesWithIt(t *testing.T) {
 	}
 	var codes []Code
 	for _, r := range do(t, child, 1, del(string(leaves)), decide(1), finish, prepare(9, leaves), write,
-		put(string(leaves), "0").under("stream").in(4, 0), put(string(stays), "")) {
+		put(string(leaves), "0").by(1, 4), put(string(stays), "")) {
 		codes = append(codes, r.Code)
 	}
-	want := []Code{Locked, ExecutedThen, OK, Aborted, Created, IdempotencyPassed, NotOwner}
+	want := []Code{Locked, ExecutedThen, OK, Aborted, Created, WriteIDPassed, NotOwner}
 	if !slices.Equal(codes, want) {
 		t.Errorf("the new shard answers %v, want %v", codes, want)
 	}

@@ -1,6 +1,6 @@
 // Package store is the deterministic state machine of one shard: keys with values and revisions,
-// their expiry, rows for idempotency keys, locks and decisions of transactions, the latest changes
-// for watches, the slot table (shard 0 only), digests and snapshots.
+// their expiry, results of writes that may be repeated, locks and decisions of transactions, the
+// latest changes for watches, the slot table (shard 0 only), digests and snapshots.
 //
 // The log is its only input. The same entries produce the same state, byte for byte, on every
 // replica and in every run. So no code here reads a clock, generates a random number, opens a file

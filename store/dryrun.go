@@ -5,9 +5,8 @@ import "slices"
 // DryRun returns the result that the state machine would give for c, provided that applying c next
 // would change nothing. It reports false if c would change something, or if the view cannot tell.
 //
-// A refused write with a new idempotency key does change the state, because the refusal is stored
-// under the idempotency key. Otherwise a delayed copy of the request could be executed after its
-// sender was told that it was refused.
+// A refused write with a new write id or idempotency key does change the state, because the refusal
+// is stored; see executeOnce.
 func (v *View) DryRun(c *Command) (Result, bool) {
 	switch {
 	case c.Kind.writesKey():
@@ -15,7 +14,7 @@ func (v *View) DryRun(c *Command) (Result, bool) {
 	case c.Kind == CommandPrepareRestore:
 		return v.dryRunPreparation(c.BaseRevision)
 	case c.Kind == CommandRegisterShard:
-		return v.dryRunRegistration(c)
+		return c.dryRunRegistration(v)
 	}
 	return Result{}, false
 }
@@ -35,8 +34,8 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	if c.Kind == CommandRestore {
 		return c.dryRunRestore(v.restore, slot, r)
 	}
-	if c.IdempotencyKey != "" {
-		return slot.dryRunRepetition(c, r, v.inherited)
+	if c.IsRepeatable() {
+		return c.dryRunRepetition(v, r)
 	}
 	if c.Kind == CommandPut && c.Condition == Always {
 		return Result{}, false
@@ -63,43 +62,21 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	return r, true
 }
 
-// dryRunRepetition is DryRun for a write with an idempotency key. It has a result only if the
-// idempotency key is known and the write is refused. Two cases are left to the state machine:
-// IdempotencyGap, because the missing write may still arrive, and the repetition of an applied
-// write, because it is rare.
-func (s *slotContent) dryRunRepetition(c *Command, r Result, inherited uint64) (Result, bool) {
-	first := s.idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
-	if first == nil || c.Number > MaxNumber {
-		return Result{}, false
+// dryRunRepetition is DryRun for a write with a write id or an idempotency key. It has a result
+// only if a stored result answers the write, and the write is refused. Two cases are left to the
+// state machine: WriteIDGap, because the missing write may still arrive, and the repetition of an
+// applied write, because it is rare.
+func (c *Command) dryRunRepetition(v *View, r Result) (Result, bool) {
+	var isAnswered bool
+	if c.hasWriteID() {
+		r, isAnswered = v.writers.get(c.WriteID.Writer).answer(c, r, v.inherited)
+	} else {
+		r, isAnswered = v.slot(r.Slot).idempotencyRowOf(c).answer(c, r, v.inherited)
 	}
-	check := newHasher().fingerprint(c)
-	if c.Number > 0 {
-		check = c.Number<<checkBits | check>>(64-checkBits)
-	}
-	if first.check() == check && (first.quota() == sequenced) == (c.Number > 0) {
-		return first.replay(r, inherited), !first.code().Applied()
-	}
-	r.Code = c.checkNumber(first)
-	return r, r.Code == IdempotencyMismatch || r.Code == IdempotencyPassed
+	return r, isAnswered && !r.Code.Applied()
 }
 
-// Remembers reports whether there is a row for the idempotency key of a write.
-func (v *View) Remembers(c *Command) bool {
-	return v.slot(SlotOf(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey)) != nil
-}
-
-// IsRepetition reports whether a write would be skipped because its idempotency key was used
-// before. For a write with a sequence number, that requires that the same or a higher number was
-// executed.
-func (v *View) IsRepetition(c *Command) bool {
-	if c.IdempotencyKey == "" {
-		return false
-	}
-	first := v.slot(SlotOf(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
-	return first != nil && (c.Number == 0 || c.Number <= first.number())
-}
-
-func (v *View) dryRunRegistration(c *Command) (Result, bool) {
+func (c *Command) dryRunRegistration(v *View) (Result, bool) {
 	r := Result{Code: OK, Epoch: v.epoch}
 	switch {
 	case v.identity == nil:

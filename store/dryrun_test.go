@@ -25,7 +25,7 @@ func TestDryRun(t *testing.T) {
 				t.Fatalf("%+v: the view said %+v, the machine %+v; changed: %v", c, want, got, changed)
 			}
 			write := c.Kind == CommandPut || c.Kind == CommandDelete || c.Kind == CommandRegisterShard
-			if !none && write && c.IdempotencyKey == "" && !changed && got.Code != Locked {
+			if !none && write && !c.IsRepeatable() && !changed && got.Code != Locked {
 				t.Fatalf("%+v changed nothing (%+v), which the view did not foresee", c, got)
 			}
 		}

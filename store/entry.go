@@ -18,7 +18,7 @@ var ErrEntry = errors.New("log entry cannot be decoded")
 // big-endian). Numbers are unsigned varints; strings have their length in front. The checksum is
 // necessary because neither raft nor bbolt checks what it reads from the disk.
 const (
-	entryVersion   = 7
+	entryVersion   = 8
 	checksumBytes  = 4
 	minCommandSize = 1 // the shortest command consists only of its kind
 )
@@ -57,7 +57,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 	case CommandGet:
 		dst = appendBytes(dst, c.Key)
 	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
-		dst = appendBytes(appendBytes(appendBytes(dst, c.IdempotencyKey), c.Key), c.Value)
+		dst = appendBytes(appendBytes(appendRetryFields(dst, c), c.Key), c.Value)
 		dst = appendTransaction(dst, c.Kind, c.Transaction)
 	case CommandRegisterShard, CommandRegisterReadReplicas:
 		dst = binary.AppendUvarint(dst, uint64(c.Shard))
@@ -85,10 +85,6 @@ func appendWrite(dst []byte, c *Command) []byte {
 	if c.Condition == IfRevision {
 		dst = binary.AppendUvarint(dst, uint64(c.Revision))
 	}
-	if flags&flagSequenced != 0 {
-		dst = binary.AppendUvarint(dst, c.Number)
-		dst = binary.AppendUvarint(dst, c.After)
-	}
 	if flags&flagExpires != 0 {
 		dst = binary.AppendUvarint(dst, c.TTL)
 	}
@@ -98,7 +94,7 @@ func appendWrite(dst []byte, c *Command) []byte {
 	if flags&flagBounded != 0 {
 		dst = appendBounds(dst, c.Bounds)
 	}
-	dst = appendBytes(dst, c.IdempotencyKey)
+	dst = appendRetryFields(dst, c)
 	dst = appendBytes(dst, c.Key)
 	switch c.Kind {
 	case CommandPut:
@@ -109,26 +105,46 @@ func appendWrite(dst []byte, c *Command) []byte {
 	return dst
 }
 
+// appendRetryFields appends the fields with which a repetition is recognized. Each field after the
+// number of the write id is present only if it is used.
+func appendRetryFields(dst []byte, c *Command) []byte {
+	dst = binary.AppendUvarint(dst, c.WriteID.Number)
+	if c.hasWriteID() {
+		dst = binary.AppendUvarint(dst, c.WriteID.Writer)
+		dst = binary.AppendUvarint(dst, uint64(c.WriteID.Nonce))
+		dst = binary.AppendUvarint(dst, c.After)
+	} else {
+		dst = appendBytes(dst, c.IdempotencyKey)
+	}
+	if c.IsRepeatable() {
+		dst = binary.AppendUvarint(dst, uint64(c.Account))
+	}
+	return dst
+}
+
+func decodeRetryFields(c *cursor, cmd *Command) {
+	if cmd.WriteID.Number = c.uvarint(); cmd.hasWriteID() {
+		cmd.WriteID.Writer, cmd.WriteID.Nonce, cmd.After = c.uvarint(), c.uvarint32(), c.uvarint()
+	} else {
+		cmd.IdempotencyKey = c.string()
+	}
+	if cmd.IsRepeatable() {
+		cmd.Account = Account(c.uvarint32())
+	}
+}
+
 func appendBounds(dst []byte, b *Bounds) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, zigzag(b.Min)), zigzag(b.Max))
 }
 
 // Flags of a write. The lowest two bits of the same byte are the condition.
 const (
-	flagBatched   = 1 << 2
-	flagSequenced = 1 << 3
-	flagExpires   = 1 << 4
-	flagDeadline  = 1 << 5
-	flagBounded   = 1 << 6
+	flagExpires  = 1 << 2
+	flagDeadline = 1 << 3
+	flagBounded  = 1 << 4
 )
 
 func (c *Command) flags() (flags byte) {
-	if c.Batched {
-		flags |= flagBatched
-	}
-	if c.Number > 0 {
-		flags |= flagSequenced
-	}
 	if c.TTL > 0 && c.Kind != CommandDelete {
 		flags |= flagExpires
 	}
@@ -158,7 +174,7 @@ func appendIdentity(dst []byte, id *Identity) []byte {
 	dst = binary.AppendUvarint(dst, uint64(id.Shard))
 	dst = binary.AppendUvarint(dst, uint64(id.ShardCount))
 	dst = append(dst, byte(id.SlotFunction))
-	return binary.AppendUvarint(dst, id.IdempotencyBytes)
+	return binary.AppendUvarint(binary.AppendUvarint(dst, id.WriterBytes), id.IdempotencyBytes)
 }
 
 func appendMembers(dst []byte, members []Member) []byte {
@@ -175,12 +191,12 @@ func appendMembers(dst []byte, members []Member) []byte {
 // most 55 bytes.
 func (c *Command) EncodedSize() int {
 	const number = binary.MaxVarintLen64
-	n := 2 + 8*number + len(c.IdempotencyKey) + len(c.Key) + len(c.Value) + len(c.Node)
+	n := 2 + 11*number + len(c.IdempotencyKey) + len(c.Key) + len(c.Value) + len(c.Node)
 	if c.Bounds != nil {
 		n += 2 * number
 	}
 	if c.Identity != nil {
-		n += 1 + 4*number + len(c.Identity.Cluster)
+		n += 1 + 5*number + len(c.Identity.Cluster)
 	}
 	if c.Split != nil {
 		n += len(c.Split.Buckets)
@@ -286,7 +302,8 @@ func decodeCommand(c *cursor, cmd *Command) {
 	case CommandGet:
 		cmd.Key = c.bytes()
 	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
-		cmd.IdempotencyKey, cmd.Key, cmd.Value = c.string(), c.bytes(), c.bytes()
+		decodeRetryFields(c, cmd)
+		cmd.Key, cmd.Value = c.bytes(), c.bytes()
 		cmd.Transaction = decodeTransaction(c, cmd.Kind)
 	case CommandRestore:
 		decodeRestore(c, cmd)
@@ -321,7 +338,7 @@ func decodeRestore(c *cursor, cmd *Command) {
 
 func decodeWrite(c *cursor, cmd *Command) {
 	decodeFlags(c, cmd)
-	cmd.IdempotencyKey = c.string()
+	decodeRetryFields(c, cmd)
 	cmd.Key = c.bytes()
 	switch cmd.Kind {
 	case CommandPut:
@@ -338,14 +355,9 @@ func decodeFlags(c *cursor, cmd *Command) {
 		c.err = fmt.Errorf("unknown condition or flag %d", flags)
 		return
 	}
-	cmd.Condition, cmd.Batched = Condition(flags%flagBatched), flags&flagBatched != 0
+	cmd.Condition = Condition(flags % flagExpires)
 	if cmd.Condition == IfRevision {
 		cmd.Revision = Revision(c.uvarint())
-	}
-	if flags&flagSequenced != 0 {
-		if cmd.Number, cmd.After = c.uvarint(), c.uvarint(); cmd.Number == 0 {
-			c.fail()
-		}
 	}
 	if flags&flagExpires != 0 {
 		if cmd.TTL = c.uvarint(); cmd.TTL == 0 {
@@ -365,7 +377,7 @@ func decodeFlags(c *cursor, cmd *Command) {
 func decodeIdentity(c *cursor) *Identity {
 	return &Identity{
 		Cluster: c.string(), Shard: wire.Shard(c.uvarint32()), ShardCount: c.uvarint32(),
-		SlotFunction: SlotFunction(c.byte()), IdempotencyBytes: c.uvarint(),
+		SlotFunction: SlotFunction(c.byte()), WriterBytes: c.uvarint(), IdempotencyBytes: c.uvarint(),
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 var genEntry = rapid.Custom(func(t *rapid.T) Entry {
@@ -63,12 +65,13 @@ func TestEncodedSizeIsAnUpperLimit(t *testing.T) {
 	const most = 1<<64 - 1
 	c := Command{
 		Kind: CommandPut, Key: make([]byte, 1024), Value: make([]byte, 1<<20), Condition: IfRevision, Revision: most,
-		IdempotencyKey: strings.Repeat("i", 255), Number: most, After: most,
+		WriteID: wire.WriteID{Writer: most, Number: most, Nonce: 1<<32 - 1}, After: most, Account: 1<<32 - 1,
+		TTL: most, Deadline: most,
 	}
-	init := Command{Kind: CommandInit, Identity: &Identity{strings.Repeat("c", 300), 1<<32 - 1, 1<<32 - 1, Hash, most}}
+	id := Identity{strings.Repeat("c", 300), 1<<32 - 1, 1<<32 - 1, Hash, most, most}
 	for _, c := range []Command{
 		c,
-		init,
+		{Kind: CommandInit, Identity: &id},
 		{Kind: CommandInit},
 		{Kind: CommandTermStart, Node: "node"},
 		{Kind: CommandRegisterShard, Shard: 1<<32 - 1, Members: make([]Member, 300)},
@@ -110,18 +113,18 @@ func TestEntryFormat(t *testing.T) {
 			t.Errorf("got  %+v, %v\nwant %+v", again, err, e)
 		}
 	}
-	const head = "07" + "ac02" + "07" + "c801" + "00"
+	const head = "08" + "ac02" + "07" + "c801" + "00"
 	check(head + "07" +
-		"01" + "0474657374" + "00" + "01" + "02" + "8080808004" +
+		"01" + "0474657374" + "00" + "01" + "02" + "8080808004" + "8080808004" +
 		"02" + "016e" +
-		"10" + "03" + "c801" + "0169" + "016b" + "0176" +
-		"11" + "01" + "00" + "016b" +
+		"10" + "03" + "c801" + "00" + "0169" + "00" + "016b" + "0176" +
+		"11" + "01" + "0000" + "016b" +
 		"20" + "01" + "01" + "0161" + "0162" + "0163" +
 		"21" + "c801" +
 		"12" + "c801" + "c901" + "00" + "00" + "016b" + "0176")
-	e.Commands = []Command{put("k", "v").under("i").in(201, 200), del("k").under("i")}
-	e.Commands[1].Batched = true
-	check(head + "02" + "10" + "08" + "c901" + "c801" + "0169" + "016b" + "0176" + "11" + "04" + "0169" + "016b")
+	e.Commands = []Command{put("k", "v").by(5, 201)}
+	e.Commands[0].WriteID.Nonce, e.Commands[0].After, e.Commands[0].Account = 6, 200, 7
+	check(head + "01" + "10" + "00" + "c901" + "05" + "06" + "c801" + "07" + "016b" + "0176")
 	e.Commands = []Command{
 		{Kind: CommandTick},
 		{Kind: CommandPut, Key: []byte("k"), Value: []byte("v"), TTL: 200},
@@ -130,9 +133,9 @@ func TestEntryFormat(t *testing.T) {
 		{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "p", Above: "q", Buckets: WholeSlots(0)}},
 	}
 	check(head + "05" + "03" +
-		"10" + "10" + "c801" + "00" + "016b" + "0176" +
-		"13" + "00" + "00" + "016b" + "03" +
-		"14" + "10" + "01" + "00" + "016b" +
+		"10" + "04" + "c801" + "0000" + "016b" + "0176" +
+		"13" + "00" + "0000" + "016b" + "03" +
+		"14" + "04" + "01" + "0000" + "016b" +
 		"15" + "0170" + "0171" + "04" + "000000ff")
 	e.Commands = []Command{
 		{Kind: CommandPlanSplit, Split: &Split{Parent: 200, Buckets: WholeSlots(0, 9, 255)}},
@@ -146,8 +149,8 @@ func TestEntryFormat(t *testing.T) {
 		ID: TransactionID{1}, Decision: ExecuteElse, Deadline: 200, ReadElsewhere: 201, Keys: [][]byte{[]byte("k")},
 		FirstDeadlineElsewhere: 202,
 	}}}
-	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" +
-		"ca01" + "00" + "00" + "00" + "01" + "016b")
+	check(head + "01" + "35" + "0000" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" +
+		"ca01" + "0000" + "00" + "00" + "00" + "01" + "016b")
 	e.Commands = []Command{{Kind: CommandTransact, Key: []byte("k"), Transaction: &Transaction{
 		Compare: []Comparison{
 			{Kind: IsGreater, Key: []byte("k"), Number: -2},
@@ -155,9 +158,9 @@ func TestEntryFormat(t *testing.T) {
 		},
 		Then: []Command{{Kind: CommandIncrement, Key: []byte("k"), Step: -2, Bounds: &Bounds{-1, 100}}},
 	}}}
-	check(head + "01" + "30" + "00" + "016b" + "00" + strings.Repeat("00", 16) + "00" +
+	check(head + "01" + "30" + "0000" + "016b" + "00" + strings.Repeat("00", 16) + "00" +
 		"02" + "05" + "016b" + "03" + "06" + "016b" + "04" +
-		"01" + "13" + "40" + "01" + "c801" + "00" + "016b" + "03" + "00" + "00")
+		"01" + "13" + "10" + "01" + "c801" + "0000" + "016b" + "03" + "00" + "00")
 	e.Commands, e.ExpiryLimit = []Command{{Kind: CommandTick}}, 200
 	check(head[:len(head)-2] + "c801" + "01" + "03")
 }
@@ -181,22 +184,22 @@ func TestDamagedEntries(t *testing.T) {
 			damaged[i] ^= 1 << bit
 		}
 	}
-	const head = "07" + "00" + "00" + "00" + "00"
+	const head = "08" + "00" + "00" + "00" + "00"
 	bodies := map[string]string{
-		"newer version":          "08" + head[2:] + "00",
-		"older version":          "06" + head[2:] + "00",
-		"unknown flag":           head + "01" + "11" + "10" + "00" + "00",
-		"bounds of a put":        head + "01" + "10" + "40" + "0000" + "00" + "00" + "00",
-		"sequenced 0":            head + "01" + "11" + "08" + "00" + "00" + "00" + "00",
+		"newer version":          "09" + head[2:] + "00",
+		"older version":          "07" + head[2:] + "00",
+		"unknown flag":           head + "01" + "11" + "20" + "0000" + "00",
+		"bounds of a put":        head + "01" + "10" + "10" + "0000" + "0000" + "00" + "00",
+		"nonce too large":        head + "01" + "11" + "00" + "01" + "01" + "8080808010" + "00" + "00" + "00",
 		"unknown command":        head + "01" + "0500",
 		"bytes behind":           head + "00" + "00",
 		"more than there is":     head + "ffffffff0f",
-		"no minimal number":      "07" + "8000" + "00" + "00" + "00" + "00",
-		"number too large":       "07" + "ffffffffffffffffff02" + "00" + "00" + "00" + "00",
+		"no minimal number":      "08" + "8000" + "00" + "00" + "00" + "00",
+		"number too large":       "08" + "ffffffffffffffffff02" + "00" + "00" + "00" + "00",
 		"shard too large":        head + "01" + "20" + "8080808010" + "00",
 		"members than there is":  head + "01" + "20" + "00" + "ffff03",
-		"key than there is":      head + "01" + "11" + "00" + "00" + "05" + "61",
-		"length overflows":       head + "01" + "11" + "00" + "00" + "ffffffffffffffffff01",
+		"key than there is":      head + "01" + "11" + "00" + "0000" + "05" + "61",
+		"length overflows":       head + "01" + "11" + "00" + "0000" + "ffffffffffffffffff01",
 		"unknown state of split": head + "01" + "23" + "01" + "04",
 		"no state of split":      head + "01" + "23" + "01" + "00",
 		"half a range of places": head + "01" + "22" + "01" + "02" + "0000",
@@ -217,7 +220,7 @@ func TestDamagedEntries(t *testing.T) {
 // A short entry with large numbers in it must not cause a large allocation.
 func TestDecodeEntryLimitsMemory(t *testing.T) {
 	for _, body := range []string{
-		"0700000000ffffffff0f", "07000000000120" + "00" + "ffffffff0f", "07000000000110000000" + "ffffffff0f",
+		"0800000000ffffffff0f", "08000000000120" + "00" + "ffffffff0f", "0800000000011000000000" + "ffffffff0f",
 	} {
 		b, err := hex.DecodeString(body)
 		if err != nil {
@@ -238,7 +241,7 @@ func TestDecodeEntryLimitsMemory(t *testing.T) {
 
 // TestCancelledDrainIsDecoded: data directories have this entry, so its encoding must not change.
 func TestCancelledDrainIsDecoded(t *testing.T) {
-	e, err := DecodeEntry(sealEntry([]byte("\x07\x00\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
+	e, err := DecodeEntry(sealEntry([]byte("\x08\x00\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 // The encoding of a transaction: id, decision, and lists of comparisons, of the two kinds
 // of operations, and of keys, each with its length in front. An operation is encoded like a command
 // of an entry. In CommandCommit the deadline, the bytes read elsewhere and the first deadline
-// elsewhere follow the decision.
+// elsewhere follow the decision. In CommandCommit and CommandDecide the known results come next.
 
 func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 	if t == nil {
@@ -19,6 +19,10 @@ func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 	if kind == CommandCommit {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, t.Deadline), uint64(t.ReadElsewhere))
 		dst = binary.AppendUvarint(dst, t.FirstDeadlineElsewhere)
+	}
+	if kind == CommandCommit || kind == CommandDecide {
+		dst = appendBytes(dst, appendKeptResults(nil, t.KnownThen))
+		dst = appendBytes(dst, appendKeptResults(nil, t.KnownElse))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.Compare)))
 	for i := range t.Compare {
@@ -56,6 +60,9 @@ func decodeTransaction(c *cursor, kind CommandKind) *Transaction {
 		t.Deadline, t.ReadElsewhere = c.uvarint(), c.uvarint32()
 		t.FirstDeadlineElsewhere = c.uvarint()
 	}
+	if kind == CommandCommit || kind == CommandDecide {
+		t.KnownThen, t.KnownElse = decodeKnownResults(c), decodeKnownResults(c)
+	}
 	for range c.count(2) {
 		t.Compare = append(t.Compare, decodeComparison(c))
 	}
@@ -68,6 +75,15 @@ func decodeTransaction(c *cursor, kind CommandKind) *Transaction {
 		t.Keys = append(t.Keys, c.bytes())
 	}
 	return t
+}
+
+func decodeKnownResults(c *cursor) []KeptResult {
+	list := cursor{b: c.bytes()}
+	results := decodeKeptResults(&list)
+	if list.err != nil {
+		c.fail()
+	}
+	return results
 }
 
 func decodeOperation(c *cursor) (cmd Command) {
@@ -98,7 +114,7 @@ func decodeComparison(c *cursor) Comparison {
 // size returns an upper bound for the encoded size of the transaction, in bytes.
 func (t *Transaction) size() int {
 	const number = binary.MaxVarintLen64
-	n := len(t.ID) + 9*number
+	n := len(t.ID) + 11*number + (len(t.KnownThen)+len(t.KnownElse))*maxKeptResultSize
 	for i := range t.Compare {
 		n += 1 + 3*number + len(t.Compare[i].Key) + len(t.Compare[i].Value)
 	}

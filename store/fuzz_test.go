@@ -22,7 +22,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		{Kind: CommandInit, Identity: &id},
 		{Kind: CommandTermStart, Node: "n"},
 		put("k", "v").when(IfRevision, 3).under("i"),
-		del("k").under("i").in(7, 5),
+		del("k").by(7, 5),
 		{Kind: CommandRegisterShard, Members: []Member{{"a", "b", "c"}}},
 		{Kind: CommandPrepareRestore, BaseRevision: 9},
 		{Kind: CommandRestore, Key: []byte("k"), Revision: 1, BaseRevision: 9},

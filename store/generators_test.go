@@ -48,12 +48,12 @@ var (
 	})
 	genCommand  = commandsOf(slices.Concat(topics...), genKey)
 	GenIdentity = rapid.SampledFrom([]Identity{
-		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 8 * IdempotencyRowBytes},
-		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
-		{Cluster: "c", ShardCount: 1, SlotFunction: Hash, IdempotencyBytes: 16 * IdempotencyRowBytes},
-		{Cluster: "c", ShardCount: 2, SlotFunction: Hash, IdempotencyBytes: 1 << 20},
-		{Cluster: "c", ShardCount: 3, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
-		{Cluster: "c", ShardCount: 3, Shard: 1, SlotFunction: LastByte, IdempotencyBytes: 1000},
+		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, WriterBytes: 500, IdempotencyBytes: 500},
+		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, WriterBytes: 1 << 20, IdempotencyBytes: 1 << 20},
+		{Cluster: "c", ShardCount: 1, SlotFunction: Hash, WriterBytes: 1000, IdempotencyBytes: 1000},
+		{Cluster: "c", ShardCount: 2, SlotFunction: Hash, WriterBytes: 1 << 20, IdempotencyBytes: 1 << 20},
+		{Cluster: "c", ShardCount: 3, SlotFunction: LastByte, WriterBytes: 1 << 20, IdempotencyBytes: 1 << 20},
+		{Cluster: "c", ShardCount: 3, Shard: 1, SlotFunction: LastByte, WriterBytes: 200, IdempotencyBytes: 1000},
 		{Cluster: "c", ShardCount: 3, Shard: 3, SlotFunction: LastByte},
 	})
 	GenBuckets = rapid.SampledFrom([]BucketSet{
@@ -91,7 +91,7 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 			c.BaseRevision = pick[Revision](t, "base revision", 50, 50, 2, 50+RestoreStep, 0)
 		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 			c.Key, c.Transaction = keys.Draw(t, "primary"), drawTransaction(t, c.Kind, keys)
-			c.IdempotencyKey = drawIdempotencyKey(t)
+			drawRetryFields(t, &c)
 		case CommandDeletePrefix:
 			c.Deletion = &PrefixDeletion{
 				Prefix:  pick(t, "prefix", "", "k", "k1"),
@@ -105,9 +105,24 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 	})
 }
 
-// drawIdempotencyKey gives none, one that many requests share, or one that is probably new.
-func drawIdempotencyKey(t *rapid.T) string {
-	return pick(t, "idempotency key", "", fmt.Sprint("a-long-key-", rapid.Uint64().Draw(t, "n")), "", "shared")
+// drawRetryFields gives a command nothing, an idempotency key or a write id. Each may be one that
+// many requests share, or one that is probably new.
+func drawRetryFields(t *rapid.T, c *Command) {
+	fresh := rapid.Uint64Min(3).Draw(t, "new name")
+	switch pick(t, "retry", "none", "write id", "write id", "idempotency key") {
+	case "none":
+		return
+	case "write id":
+		c.WriteID = wire.WriteID{
+			Writer: pick(t, "writer", 1, 2, fresh, fresh),
+			Number: rapid.Uint64Range(1, 5).Draw(t, "number"),
+			Nonce:  pick[uint32](t, "nonce", 0, 0, math.MaxUint32),
+		}
+		c.After = pick[uint64](t, "after", 0, 0, 0, 1, 3)
+	default:
+		c.IdempotencyKey = pick(t, "idempotency key", fmt.Sprint("a-long-key-", fresh), "shared")
+	}
+	c.Account = pick[Account](t, "account", 0, 0, 1, math.MaxUint32)
 }
 
 func drawOperation(t *rapid.T, kind CommandKind, key []byte) Command {
@@ -137,13 +152,7 @@ func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
 	if c.Condition == IfRevision {
 		c.Revision = Revision(rapid.IntRange(0, 30).Draw(t, "revision"))
 	}
-	c.IdempotencyKey = drawIdempotencyKey(t)
-	switch pick(t, "share", single, single, batched, sequenced) {
-	case batched:
-		c.Batched = true
-	case sequenced:
-		c.Number, c.After = rapid.Uint64Range(1, 5).Draw(t, "number"), rapid.Uint64Range(0, 3).Draw(t, "after")
-	}
+	drawRetryFields(t, &c)
 	return c
 }
 
@@ -179,6 +188,11 @@ func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]
 		o.Deadline = pick[uint64](t, "deadline", maxTime, maxTime, 1000, 0)
 		o.ReadElsewhere = pick[uint32](t, "read elsewhere", 0, MaxTransactionReads)
 		o.FirstDeadlineElsewhere = pick[uint64](t, "first deadline elsewhere", 0, 0, 2000, 1000)
+	}
+	if kind == CommandCommit || kind == CommandDecide {
+		known := rapid.SliceOfN(rapid.SampledFrom([]KeptResult{{}, {Code: Created}, {Incremented, 0, -300}}), 0, 4)
+		o.KnownThen = append(o.KnownThen, known.Draw(t, "known then")...)
+		o.KnownElse = append(o.KnownElse, known.Draw(t, "known else")...)
 	}
 	return o
 }

@@ -16,7 +16,7 @@ type testingT interface {
 
 // identity is of a cluster with one shard: the state machine owns every slot and has the table.
 func identity(f SlotFunction) Identity {
-	return Identity{Cluster: "test", ShardCount: 1, SlotFunction: f, IdempotencyBytes: 1 << 30}
+	return Identity{Cluster: "test", ShardCount: 1, SlotFunction: f, WriterBytes: 1 << 30, IdempotencyBytes: 1 << 30}
 }
 
 // started returns a state machine after its init, at index 1.
@@ -80,9 +80,9 @@ func (c Command) under(idempotencyKey string) Command {
 	return c
 }
 
-// in numbers a write under its idempotency key.
-func (c Command) in(number, after uint64) Command {
-	c.Number, c.After = number, after
+// by gives a write an id.
+func (c Command) by(writer, number uint64) Command {
+	c.WriteID = wire.WriteID{Writer: writer, Number: number}
 	return c
 }
 

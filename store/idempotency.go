@@ -1,91 +1,113 @@
 package store
 
-// executeOnce executes a write with an idempotency key, unless the write was executed before.
-// Idempotency keys are scoped to a slot. The result is stored under the idempotency key, even if
-// the write's condition was false. Nothing is stored if the shard does not own the written key, or
-// has no space for another idempotency row.
-func (m *StateMachine) executeOnce(c *Command, r Result) Result {
-	key, check := idempotencyHash(c.IdempotencyKey), m.hasher.fingerprint(c)
-	if c.Number > 0 {
-		check = c.Number<<checkBits | check>>(64-checkBits)
+import "math"
+
+// executeWithIdempotencyKey is executeOnce for a write with an idempotency key. Idempotency keys
+// are scoped to a slot.
+func (m *StateMachine) executeWithIdempotencyKey(c *Command, r Result) Result {
+	st := m.state
+	if answer, isAnswered := st.slots[r.Slot].idempotencyRowOf(c).answer(c, r, st.inherited); isAnswered {
+		return answer
 	}
-	first := m.state.slots[r.Slot].idempotencyRows.get(key)
-	switch {
-	case c.Number > MaxNumber:
-		r.Code = IdempotencyMismatch
+	if !st.usage.all.fits(c.Account, IdempotencyRowBytes, st.identity.IdempotencyBytes) {
+		r.Code = IdempotencyFull
 		return r
-	case first == nil && c.After > 0:
-		r.Code = IdempotencyGap
-		return r
-	case first == nil:
-		if !m.makeSpace(r.Slot, c.Quota()) {
-			r.Code = IdempotencyFull
-			return r
-		}
-	case first.check() == check && (first.quota() == sequenced) == (c.Number > 0):
-		return first.replay(r, m.state.inherited)
-	default:
-		if r.Code = c.checkNumber(first); r.Code != 0 {
-			return r
-		}
 	}
 	m.execute(c, &r)
-	at := m.state.position
-	if at.index += m.state.inherited; r.Code == Incremented {
-		at.index, at.term = uint64(r.Number), 0
-	}
-	m.saveIdempotencyRow(r.Slot, first, appendIdempotencyRow(m.rowBuffer[:0], key, check, c.Quota(), &r, at, m.clock))
+	o := m.appendIdempotencyRow(m.rowBuffer[:0], idempotencyHash(c.IdempotencyKey), c.Account, c, &r)
+	m.touch(r.Slot).idempotencyRows.set(o)
+	st.addIdempotencyRow(r.Slot, o)
 	return r
 }
 
-// replayOrRefuse returns refusal, unless the transaction was refused because of locked keys and has
-// already been executed under its idempotency key. In that case it returns the stored result.
-func (m *StateMachine) replayOrRefuse(c *Command, refusal Result) Result {
-	if refusal.Code != Locked || c.IdempotencyKey == "" {
-		return refusal
-	}
-	first := m.state.slots[refusal.Slot].idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
-	if first == nil || first.check() != m.hasher.fingerprint(c) {
-		return refusal
-	}
-	return first.replay(refusal, m.state.inherited)
+// idempotencyRowOf returns the row of the command's idempotency key, or nil if there is none.
+func (s *slotContent) idempotencyRowOf(c *Command) idempotencyRow {
+	return s.idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
 }
 
-// checkNumber returns the reason why a write cannot be executed under an idempotency key that was
-// used before, or 0 if it can. Only writes with sequence numbers may share an idempotency key, and
-// each must have a higher number than the last. If the client sends them in order, one idempotency
-// row is enough to execute each write at most once. Kafka's idempotent producer works in the same
-// way (KIP-98). Command.After detects that an earlier write was lost.
-func (c *Command) checkNumber(last idempotencyRow) Code {
+// answer returns the result of a write whose idempotency key has the row o. It reports false if o
+// is nil, because the write must then be executed.
+func (o idempotencyRow) answer(c *Command, r Result, inherited uint64) (Result, bool) {
 	switch {
-	case c.Number == 0 || last.quota() != sequenced || c.Number == last.number():
-		return IdempotencyMismatch
-	case c.Number < last.number():
-		return IdempotencyPassed
-	case c.After > last.number():
-		return IdempotencyGap
+	case o == nil:
+		return r, false
+	case o.check() == fingerprint(c):
+		return o.replay(r, inherited), true
 	}
-	return 0
+	r.Code = IdempotencyMismatch
+	return r, true
 }
 
-// replay fills in r, the result of a repeated write, from the stored result of the first execution.
-func (o idempotencyRow) replay(r Result, inherited uint64) Result {
-	r.Code, r.Revision, r.Replayed = o.code(), o.revision(), true
-	if r.Code == Incremented {
-		r.Number = int64(o.index())
-		return r
-	}
-	r.ReplayIndex, r.ReplayTerm = o.entry(inherited)
-	return r
+// addIdempotencyRow updates the digest and the counts for a row that was stored in slot s (S3).
+func (st *state) addIdempotencyRow(s Slot, o idempotencyRow) {
+	st.slots[s].digest = st.slots[s].digest.plus(idempotencyRowSum(s, o))
+	st.idempotencyRows++
+	st.usage.add(s, o)
 }
 
-// saveIdempotencyRow stores the idempotency row o. before is the row that it replaces, or nil if
-// the idempotency key is new.
-func (m *StateMachine) saveIdempotencyRow(s Slot, before, o idempotencyRow) {
-	st, slot := m.state, m.touch(s)
-	if before != nil {
-		st.subtractIdempotencyRow(s, before)
+// expireIdempotencyRows removes the rows of a slot that were written in periods before end. Unless
+// there are none, it has to read every idempotency row of the slot, at about 50 ns each.
+func (m *StateMachine) expireIdempotencyRows(s Slot, end uint32) {
+	usage := &m.state.usage
+	in := &usage.slots[s]
+	if in.total == 0 || in.oldest >= end {
+		return
 	}
-	slot.idempotencyRows.set(o)
-	st.addIdempotencyRow(s, o)
+	slot := m.touch(s)
+	in.oldest = math.MaxUint32
+	slot.idempotencyRows.remove(func(o idempotencyRow) bool {
+		if o.period() >= end {
+			in.oldest = min(in.oldest, o.period())
+			return false
+		}
+		slot.digest = slot.digest.minus(idempotencyRowSum(s, o))
+		m.state.idempotencyRows--
+		in.subtract(o.account(), IdempotencyRowBytes)
+		usage.all.subtract(o.account(), IdempotencyRowBytes)
+		return true
+	})
+}
+
+// idempotencyUsage counts the bytes of the idempotency rows. It also counts them for each slot, so
+// that a split does not have to read the rows.
+type idempotencyUsage struct {
+	all   shares
+	slots [SlotCount]slotUsage
+}
+
+type slotUsage struct {
+	shares
+	oldest uint32 // the period of the slot's oldest row, if it has rows
+}
+
+func (u *idempotencyUsage) add(s Slot, o idempotencyRow) {
+	in := &u.slots[s]
+	if in.total == 0 || o.period() < in.oldest {
+		in.oldest = o.period()
+	}
+	in.add(o.account(), IdempotencyRowBytes)
+	u.all.add(o.account(), IdempotencyRowBytes)
+}
+
+// copy copies the counts of slot s from another shard.
+func (u *idempotencyUsage) copy(s Slot, from *idempotencyUsage) {
+	u.slots[s] = slotUsage{from.slots[s].clone(), from.slots[s].oldest}
+	for _, share := range u.slots[s].accounts {
+		u.all.add(share.account, share.bytes)
+	}
+}
+
+// clear drops the counts of a slot.
+func (u *idempotencyUsage) clear(s Slot) {
+	for _, share := range u.slots[s].accounts {
+		u.all.subtract(share.account, share.bytes)
+	}
+	u.slots[s] = slotUsage{}
+}
+
+func (u *idempotencyUsage) clone() (c idempotencyUsage) {
+	for s := range SlotCount {
+		c.copy(Slot(s), u)
+	}
+	return c
 }

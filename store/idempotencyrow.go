@@ -10,29 +10,21 @@ import (
 // IdempotencyRowBytes is the memory that one idempotency row uses, in bytes, including its part of
 // the tree. TestSizesMatchTheHeap measures it. It is part of the format, because replicas must
 // agree on when the memory for these rows is full.
-const IdempotencyRowBytes = 56
+const IdempotencyRowBytes = 60
 
 // idempotencyRow stores the first result of a request with an idempotency key, in
-// idempotencyRowSize bytes:
+// idempotencyRowSize bytes. It is also a part of each writerRow.
 //
-//	key (8) | check (8) | share and code (1) | revision (8) | index (8) |
-//	term (4) | period (4) | clock (4)
+//	key (8) | check (8) | code (1) | revision (8) | index (8) |
+//	term (4) | period (4) | clock (4) | account (4)
 //
-// key is a hash of the idempotency key. check is a hash of the request; for a write with a sequence
-// number, it is that number (40 bits) followed by 24 bits of the hash. index is the index of the
-// log entry plus state.inherited. For an increment, index holds the counter's new value instead,
-// and term is 0. period is the time of the write (see periodOf). clock is the leader's wall clock
-// in seconds, for information only. A row is immutable (S1).
+// key is a hash of the idempotency key, and check is the fingerprint of the request. index is the
+// index of the log entry plus state.inherited. For an increment, index holds the counter's new
+// value instead, and term is 0. period is the time of the write (see periodOf). clock is the
+// leader's wall clock in seconds, for information only. A row is immutable (S1).
 type idempotencyRow []byte
 
-const idempotencyRowSize = 45
-
-const (
-	quotaShift = 6 // the Quota is stored in the top two bits of the byte that holds the code
-	checkBits  = 24
-	// MaxNumber is the highest sequence number of a write.
-	MaxNumber = 1<<(64-checkBits) - 1
-)
+const idempotencyRowSize = 49
 
 // idempotencyHash returns the 64-bit hash under which an idempotency key is stored. If two
 // idempotency keys in one slot had the same hash, the second would be refused as already used for
@@ -40,28 +32,44 @@ const (
 // new idempotency key.
 func idempotencyHash(idempotencyKey string) uint64 { return xxh3.HashString(idempotencyKey) }
 
-// appendIdempotencyRow appends the row of a write with result r, executed at a position of the log.
-func appendIdempotencyRow(b []byte, key, check uint64, of Quota, r *Result, at position, clock uint64) idempotencyRow {
+// appendIdempotencyRow appends the row of a write that the current entry has executed with result
+// r.
+func (m *StateMachine) appendIdempotencyRow(b []byte, key uint64, of Account, c *Command, r *Result) idempotencyRow {
+	index, term := m.state.inherited+m.state.index, m.state.term
+	if r.Code == Incremented {
+		index, term = uint64(r.Number), 0
+	}
 	b = binary.BigEndian.AppendUint64(b, key)
-	b = binary.BigEndian.AppendUint64(b, check)
-	b = append(b, byte(of)<<quotaShift|byte(r.Code))
+	b = binary.BigEndian.AppendUint64(b, fingerprint(c))
+	b = append(b, byte(r.Code))
 	b = binary.BigEndian.AppendUint64(b, uint64(r.Revision))
-	b = binary.BigEndian.AppendUint64(b, at.index)
-	b = binary.BigEndian.AppendUint32(b, uint32(min(at.term, math.MaxUint32)))
-	b = binary.BigEndian.AppendUint32(b, periodOf(at.time))
-	return binary.BigEndian.AppendUint32(b, uint32(min(clock/1000, math.MaxUint32)))
+	b = binary.BigEndian.AppendUint64(b, index)
+	b = binary.BigEndian.AppendUint32(b, uint32(min(term, math.MaxUint32)))
+	b = binary.BigEndian.AppendUint32(b, periodOf(m.state.time))
+	b = binary.BigEndian.AppendUint32(b, uint32(min(m.clock/1000, math.MaxUint32)))
+	return binary.BigEndian.AppendUint32(b, uint32(of))
 }
 
 func (o idempotencyRow) key() uint64        { return binary.BigEndian.Uint64(o) }
 func (o idempotencyRow) check() uint64      { return binary.BigEndian.Uint64(o[8:]) }
-func (o idempotencyRow) number() uint64     { return o.check() >> checkBits }
-func (o idempotencyRow) quota() Quota       { return Quota(o[16] >> quotaShift) }
-func (o idempotencyRow) code() Code         { return Code(o[16] & (1<<quotaShift - 1)) }
+func (o idempotencyRow) code() Code         { return Code(o[16]) }
 func (o idempotencyRow) revision() Revision { return Revision(binary.BigEndian.Uint64(o[17:])) }
 func (o idempotencyRow) index() uint64      { return binary.BigEndian.Uint64(o[25:]) }
 func (o idempotencyRow) term() uint64       { return uint64(binary.BigEndian.Uint32(o[33:])) }
 func (o idempotencyRow) period() uint32     { return binary.BigEndian.Uint32(o[37:]) }
 func (o idempotencyRow) clock() uint64      { return uint64(binary.BigEndian.Uint32(o[41:])) * 1000 }
+func (o idempotencyRow) account() Account   { return Account(binary.BigEndian.Uint32(o[45:])) }
+
+// replay fills in r, the result of a repeated write, from the stored result of the first execution.
+func (o idempotencyRow) replay(r Result, inherited uint64) Result {
+	r.Code, r.Revision, r.Replayed = o.code(), o.revision(), true
+	if r.Code == Incremented {
+		r.Number = int64(o.index())
+		return r
+	}
+	r.ReplayIndex, r.ReplayTerm = o.entry(inherited)
+	return r
+}
 
 // entry returns the index and term of the log entry that created the row. A row inherited from the
 // parent shard is part of this shard's initial state, so entry returns index 1 and term 1 for it.
@@ -75,13 +83,12 @@ func (o idempotencyRow) entry(inherited uint64) (index, term uint64) {
 
 // valid reports whether a row read from a snapshot could have been written by the state machine.
 func (o idempotencyRow) valid() bool {
-	known := (o.code() >= Created && o.code() <= PreconditionFailed) ||
+	return (o.code() >= Created && o.code() <= PreconditionFailed) ||
 		(o.code() >= Incremented && o.code() <= ExecutedElse) || o.code() == ReadsTooMuch
-	return known && o.quota() < Quotas && (o.quota() != sequenced || o.number() > 0)
 }
 
 // IdempotencyRow is the stored result of the first request with a given idempotency key in one
-// slot. For writes with sequence numbers, it is the result of the latest write.
+// slot.
 type IdempotencyRow struct {
 	Slot   Slot
 	Result Result // without Epoch
@@ -89,7 +96,6 @@ type IdempotencyRow struct {
 	// was executed by the shard from which this shard was split, and both are 0 for an increment.
 	Index, Term uint64
 	Time        uint64 // wall clock of the leader, ms since 1970, in whole seconds
-	Number      uint64 // the write's sequence number, or 0 if it had none
 }
 
 func (o idempotencyRow) public(s Slot, inherited uint64) IdempotencyRow {
@@ -98,9 +104,6 @@ func (o idempotencyRow) public(s Slot, inherited uint64) IdempotencyRow {
 		row.Result.Number = int64(o.index())
 	} else {
 		row.Index, row.Term = o.entry(inherited)
-	}
-	if o.quota() == sequenced {
-		row.Number = o.number()
 	}
 	return row
 }

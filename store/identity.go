@@ -17,9 +17,9 @@ type Identity struct {
 	Shard        wire.Shard // a number at or above ShardCount means that a split created the shard
 	ShardCount   uint32     // number of shards when the cluster was created, 1..MaxShards
 	SlotFunction SlotFunction
-	// IdempotencyBytes limits the memory of the idempotency rows, in bytes as View.IdempotencyBytes
-	// counts them. With 0 every write with an idempotency key gets IdempotencyFull.
-	IdempotencyBytes uint64
+	// WriterBytes and IdempotencyBytes limit the memory for the results of writes with write ids
+	// and with idempotency keys, in bytes as the methods of View with these names count them.
+	WriterBytes, IdempotencyBytes uint64
 }
 
 // Check returns an error unless id is valid for a shard of a new cluster. The state machine answers

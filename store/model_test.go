@@ -96,7 +96,7 @@ func (r *modelTest) applyCommands(t *rapid.T, commands ...store.Command) {
 		Term:  max(1, before.Term()+pick("new term", 0, 0, 1)),
 	}
 	reading := before.Elapsed() - before.ElapsedBeforeTerm() + pick("passed", 0, 1, 1000, 10_000,
-		store.IdempotencyFloor, store.IdempotencyLifetime-1, store.IdempotencyLifetime)
+		119_999, 120_000, 599_999, 600_000) // around the lifetimes of writers and of idempotency keys
 	step.Entry = store.Entry{
 		Commands:    commands,
 		Time:        pick("wall clock", 0, 1000, 1999, 2000, 3000, math.MaxUint64),

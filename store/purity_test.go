@@ -33,7 +33,7 @@ var allowedImports = map[string]bool{
 	"strings":                              true,
 	"sync/atomic":                          true,
 	"github.com/zeebo/xxh3":                true,
-	"github.com/kvorum/kvorum/client/wire": true, // only for the type Shard
+	"github.com/kvorum/kvorum/client/wire": true, // only for the types Shard and WriteID
 }
 
 // TestSourceIsDeterministic refuses source code that could make two state machines with the same
@@ -115,7 +115,8 @@ func impurities(t *testing.T, set *token.FileSet, files []*ast.File) (problems [
 					report(n, "import of "+path)
 				}
 			case *ast.SelectorExpr:
-				if name, ok := n.X.(*ast.Ident); ok && name.Name == "wire" && n.Sel.Name != "Shard" {
+				if name, ok := n.X.(*ast.Ident); ok && name.Name == "wire" &&
+					n.Sel.Name != "Shard" && n.Sel.Name != "WriteID" {
 					report(n, "wire."+n.Sel.Name)
 				}
 			case *ast.GoStmt:

@@ -23,9 +23,9 @@ const (
 	// command tried to register a shard that does not exist.
 	IdentityMismatch    Code = 10
 	IdempotencyMismatch Code = 11 // the idempotency key was used for another request
-	IdempotencyFull     Code = 12 // no space for an idempotency row: all rows are too young to be removed
-	IdempotencyPassed   Code = 13 // a write with a higher sequence number has already been executed
-	IdempotencyGap      Code = 14 // the write with the sequence number Command.After has not been executed
+	IdempotencyFull     Code = 12 // the account has used up its share of the memory for idempotency rows
+	WriteIDPassed       Code = 13 // a write of the same writer with a higher number has been executed
+	WriteIDGap          Code = 14 // the write with the number Command.After has not been executed
 	// RestoreConflict: the shard has other data, or was written to since it was prepared for the
 	// restore.
 	RestoreConflict Code = 15
@@ -53,6 +53,8 @@ const (
 	// TooManyTokens means that the table already has MaxTokens tokens, or that the new token's
 	// permissions exceed MaxTokenPermissions.
 	TooManyTokens Code = 28
+	WriteIDReused Code = 29 // the writer and the number were used for another request
+	WritersFull   Code = 30 // the writer is new, and the account has used up its share of the memory for writers
 )
 
 func (c Code) String() string {
@@ -79,10 +81,14 @@ func (c Code) String() string {
 		return "idempotency-mismatch"
 	case IdempotencyFull:
 		return "idempotency-full"
-	case IdempotencyPassed:
-		return "idempotency-passed"
-	case IdempotencyGap:
-		return "idempotency-gap"
+	case WriteIDPassed:
+		return "write-id-passed"
+	case WriteIDGap:
+		return "write-id-gap"
+	case WriteIDReused:
+		return "write-id-reused"
+	case WritersFull:
+		return "writers-full"
 	case RestoreConflict:
 		return "restore-conflict"
 	case SplitRefused:
@@ -125,12 +131,22 @@ func (c Code) Applied() bool {
 	return false
 }
 
+// RefusesRetry reports whether the command was refused because of its write id or idempotency key.
+func (c Code) RefusesRetry() bool {
+	switch c {
+	case IdempotencyMismatch, IdempotencyFull, WriteIDPassed, WriteIDGap, WriteIDReused, WritersFull:
+		return true
+	}
+	return false
+}
+
 // Result of one command.
 type Result struct {
 	Code Code
 	Slot Slot // the slot of the command's key
-	// Replayed is true if the same request was executed before under its idempotency key. The
-	// command changed nothing this time, and the other fields describe the first execution.
+	// Replayed is true if the same request was executed before under its write id or idempotency
+	// key. The command changed nothing this time, and the other fields describe the first
+	// execution.
 	Replayed bool
 	// Shard is the number of the new shard after CommandPlanSplit. With NotOwner, it is the shard
 	// to which this shard handed the key's bucket, or 0 if it never did.
@@ -150,4 +166,5 @@ type Result struct {
 	// otherwise.
 	LastKey     string
 	Transaction *TransactionResult // set for a transaction, unless the result is replayed
+	Kept        *KeptTransaction   // set for a replayed transaction whose results were kept
 }

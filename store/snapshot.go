@@ -12,8 +12,9 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 //
 //	header      once: version, position, stopwatch, identity, epoch, inherited, revisions,
 //	            ownership, configuration, totals, sum of all digests, number of slots and of split
-//	            snapshots that follow, hiddenUpTo
+//	            snapshots that follow, hiddenUpTo, number of writers
 //	table       once, at shard 0 only
+//	writers     the rows of the writers, ascending by writer
 //	slot        once for each slot in use, ascending: revision, numbers of rows, idempotency rows,
 //	            locks and decisions, digest, removals
 //	  rows        its rows in key order
@@ -29,7 +30,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // others.
 const (
 	snapshotMagic   = "kvorum snapshot\n"
-	snapshotVersion = 6
+	snapshotVersion = 7
 	frameBytes      = 64 << 10
 	frameHead       = 5 // kind and length
 )
@@ -37,6 +38,7 @@ const (
 const (
 	frameHeader          = 'H'
 	frameTable           = 'T'
+	frameWriterRows      = 'W'
 	frameSlot            = 'S'
 	frameRows            = 'R'
 	frameIdempotencyRows = 'O'

@@ -50,8 +50,8 @@ type builder struct {
 	dropRows bool           // discard the rows of each slot once they are verified
 	header   struct {       // what the header says
 		totals
-		digest                sum
-		slots, splitSnapshots uint64
+		digest                         sum
+		slots, splitSnapshots, writers uint64
 	}
 }
 
@@ -68,13 +68,17 @@ func (b *builder) build() error {
 	return b.frames.end()
 }
 
-// readState reads what follows a header: a table, slots and split snapshots.
+// readState reads what follows a header: a table, writers, slots and split snapshots.
 func (b *builder) readState() error {
 	if id := b.state.identity; id != nil && id.Shard == 0 {
 		if err := b.table(); err != nil {
 			return err
 		}
 	}
+	if err := b.fill(frameWriterRows, b.header.writers, b.writerRow); err != nil {
+		return err
+	}
+	b.total = b.total.plus(b.state.writers.digest)
 	for n, last := uint64(0), -1; n < b.header.slots; n++ {
 		number, err := b.slot(last)
 		if err != nil {
@@ -127,11 +131,12 @@ func (b *builder) readHeader() error {
 	if st.hiddenUpTo = c.uvarint(); st.hiddenUpTo > maxTime {
 		c.fail()
 	}
+	b.header.writers = c.uvarint()
 	if err := c.finish("header"); err != nil {
 		return err
 	}
 	if st.identity == nil {
-		if st.ownership.buckets != "" || b.header.slots > 0 || b.header.splitSnapshots > 0 {
+		if st.ownership.buckets != "" || b.header.slots > 0 || b.header.splitSnapshots > 0 || b.header.writers > 0 {
 			return fmt.Errorf("%w: it has slots, but no identity", ErrSnapshot)
 		}
 		return nil
@@ -302,6 +307,22 @@ func (b *builder) idempotencyRow(c *cursor, number Slot, s *slotContent) bool {
 	b.lastKey = o.key()
 	s.idempotencyRows.set(o)
 	b.state.addIdempotencyRow(number, o)
+	return true
+}
+
+func (b *builder) writerRow(c *cursor) bool {
+	result, number, kept := idempotencyRow(c.take(idempotencyRowSize)), c.uvarint(), c.bytes()
+	if c.err != nil || !result.valid() || number == 0 {
+		return false
+	}
+	if last := b.state.writers.tree.last(); last != nil && result.key() <= writerRow(last).result().key() {
+		return false
+	}
+	results := cursor{b: kept}
+	if decodeKeptResults(&results); results.err != nil {
+		return false
+	}
+	b.state.writers.set(newWriterRow(result, number, kept))
 	return true
 }
 

@@ -4,7 +4,7 @@ import "fmt"
 
 // size is the size of everything read so far, in bytes.
 func (b *builder) size() uint64 {
-	return b.before + b.state.dataBytes + b.state.idempotencyRows*IdempotencyRowBytes
+	return b.before + b.state.dataBytes + b.state.writers.shares.total + b.state.idempotencyRows*IdempotencyRowBytes
 }
 
 // child reads the next split snapshot, and verifies that CommandSplit could have produced it from

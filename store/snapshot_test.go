@@ -172,8 +172,8 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		"bad identity": func(m *StateMachine) {
 			m.state.identity = &Identity{Cluster: "c", ShardCount: 2, SlotFunction: 7}
 		},
-		"idempotency row of no share": func(m *StateMachine) {
-			m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))[16] |= 3 << quotaShift
+		"idempotency row with an unknown code": func(m *StateMachine) {
+			m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))[16] = 200
 		},
 		"idempotency rows out of order": func(m *StateMachine) {
 			o := m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))
@@ -336,12 +336,12 @@ func TestSameEntriesGiveSameSnapshot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one, two := New(), New()
 		id := identity(Hash)
-		id.IdempotencyBytes = 16 * IdempotencyRowBytes
+		id.WriterBytes, id.IdempotencyBytes = 1000, 1000
 		for i, commands := range rapid.SliceOfN(rapid.SliceOfN(genCommand, 0, 20), 1, 8).Draw(t, "entries") {
 			if i == 0 {
 				commands = append([]Command{{Kind: CommandInit, Identity: &id}}, commands...)
 			}
-			e := AppendEntry(nil, Entry{Stopwatch: Reading{1, uint64(i) * IdempotencyLifetime / 2}, Commands: commands})
+			e := AppendEntry(nil, Entry{Stopwatch: Reading{1, uint64(i) * idempotencyLifetime / 2}, Commands: commands})
 			r, _ := one.Apply(uint64(i+1), 1, e)
 			held := two.View()
 			q, _ := two.Apply(uint64(i+1), 1, bytes.Clone(e))

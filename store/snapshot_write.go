@@ -69,6 +69,7 @@ func (f *frameWriter) state(v *View) {
 	if v.table != nil {
 		f.table(v.table)
 	}
+	f.writerRows(&v.writers)
 	for s := range SlotCount {
 		if c := v.slot(Slot(s)); !c.unused() {
 			f.slot(Slot(s), c)
@@ -103,7 +104,7 @@ func (f *frameWriter) header(v *View) {
 	f.numbers(v.keys, v.dataBytes, v.idempotencyRows, v.locks)
 	d := v.Digest()
 	f.b = append(f.b, d[:]...)
-	f.numbers(v.slotsInUse(), uint64(len(v.splitSnapshots)), v.hiddenUpTo)
+	f.numbers(v.slotsInUse(), uint64(len(v.splitSnapshots)), v.hiddenUpTo, uint64(v.writers.tree.Len()))
 	f.end()
 }
 
@@ -170,6 +171,18 @@ func (f *frameWriter) idempotencyRows(c *slotContent) {
 	c.idempotencyRows.scan(func(o idempotencyRow) bool {
 		f.b = append(f.b, o...)
 		return f.next(frameIdempotencyRows)
+	})
+	f.last()
+}
+
+func (f *frameWriter) writerRows(writers *writerRows) {
+	f.begin(frameWriterRows)
+	writers.tree.scan(func(r row) bool {
+		w := writerRow(r)
+		f.b = append(f.b, w.result()...)
+		f.numbers(w.number())
+		f.b = appendBytes(f.b, w.kept())
+		return f.next(frameWriterRows)
 	})
 	f.last()
 }

@@ -25,7 +25,8 @@ func TestShardsThatSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &splitCluster{groups: map[wire.Shard]*group{}, rows: map[string]Row{}, revision: map[string]Revision{}}
 		for s := range wire.Shard(2) {
-			id := Identity{Cluster: "c", Shard: s, ShardCount: 2, SlotFunction: LastByte, IdempotencyBytes: 1 << 20}
+			id := Identity{Cluster: "c", Shard: s, ShardCount: 2, SlotFunction: LastByte}
+			id.WriterBytes, id.IdempotencyBytes = 1<<20, 1<<20
 			g := c.add(s, 0)
 			for i := range g.replicas {
 				g.replicas[i] = started(t, id)
@@ -147,7 +148,6 @@ func (c *splitCluster) child(of wire.Shard, replica int) *SplitSnapshot {
 
 func (c *splitCluster) write(t *rapid.T) {
 	var commands []Command
-	batched := rapid.Bool().Draw(t, "batched")
 	for range rapid.IntRange(1, 6).Draw(t, "commands") {
 		c.writes++
 		w := put(fmt.Sprintf("%d%c", rapid.IntRange(0, 2).Draw(t, "key"), 'a'+rapid.IntRange(0, 5).Draw(t, "slot")),
@@ -160,11 +160,10 @@ func (c *splitCluster) write(t *rapid.T) {
 		}
 		switch rapid.IntRange(0, 3).Draw(t, "idempotency") {
 		case 0:
-			w = w.under("stream").in(uint64(c.writes), 0)
+			w = w.by(uint64(c.writes), 1)
 		case 1, 2:
 			w = w.under(fmt.Sprint("request", c.writes))
 		}
-		w.Batched = batched
 		commands = append(commands, w)
 	}
 	to := c.live(t)
@@ -196,17 +195,12 @@ func (c *splitCluster) note(t *rapid.T, w Command, r Result) {
 	if w.Kind != CommandDelete {
 		c.rows[string(w.Key)] = Row{Value: w.Value, Revision: r.Revision}
 	}
-	if w.Number > 0 { // only the last one has a row
-		c.asked = slices.DeleteFunc(c.asked, func(a askedWrite) bool {
-			return a.command.Number > 0 && a.first.Slot == r.Slot
-		})
-	}
-	if w.IdempotencyKey != "" {
+	if w.IsRepeatable() {
 		c.asked = append(c.asked, askedWrite{w, r})
 	}
 }
 
-// repeatWrite sends a write with an idempotency key again.
+// repeatWrite sends a write with a write id or an idempotency key again.
 func (c *splitCluster) repeatWrite(t *rapid.T) {
 	if len(c.asked) == 0 {
 		t.Skip("nothing was written")

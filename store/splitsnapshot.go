@@ -16,8 +16,9 @@ type SplitSnapshot struct {
 	Index, Term uint64   // of the split in the log of the parent
 	Members     []string // the voters of the parent at that index
 
-	view  *View // of the new shard, at index 1
-	usage *idempotencyUsage
+	view         *View // of the new shard, at index 1
+	usage        *idempotencyUsage
+	writerShares []share // the shares of view.writers, which a view does not have
 }
 
 // Epoch returns the epoch from which the new shard owns the buckets.
@@ -39,13 +40,14 @@ func newSplitSnapshot(index, term uint64, st *state) *SplitSnapshot {
 	buckets := st.ownership.buckets
 	view, usage := emptyView().next(st, slices.Collect(buckets.Slots)), st.usage
 	return &SplitSnapshot{
-		NewShard: st.identity.Shard,
-		Buckets:  buckets,
-		Index:    index,
-		Term:     term,
-		Members:  st.configuration.Voters,
-		view:     view,
-		usage:    &usage,
+		NewShard:     st.identity.Shard,
+		Buckets:      buckets,
+		Index:        index,
+		Term:         term,
+		Members:      st.configuration.Voters,
+		view:         view,
+		usage:        &usage,
+		writerShares: st.writers.shares.accounts,
 	}
 }
 
@@ -55,7 +57,7 @@ func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 	identity := *m.state.identity
 	identity.Shard = s.NewShard
 	// The new shard is a new Raft group whose terms start over, so it has no stopwatch reading yet.
-	// Its elapsed time continues from the parent's, because expiries and idempotency rows refer to
+	// Its elapsed time continues from the parent's, because expiries and stored results refer to
 	// that time.
 	first := &state{
 		position:      position{index: 1, term: 1, time: m.state.time},
@@ -64,6 +66,7 @@ func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 		epoch:         s.Epoch,
 		configuration: Configuration{Index: 1, Voters: m.state.configuration.Voters},
 		inherited:     m.state.inherited + m.state.index,
+		writers:       m.state.writers.freeze().fork(m.state.writers.shares.accounts),
 	}
 	first.ownership = newOwnership(s.Buckets, s.Epoch, nil)
 	staying := m.state.ownership.buckets.Without(s.Buckets)
@@ -102,7 +105,7 @@ func (m *StateMachine) divideSlot(slot Slot, leaving BucketSet, to *state) {
 }
 
 // NewFromSplitSnapshot returns a state machine for the new shard at index 1 and term 1, so the new
-// shard's log begins at index 2. The state machine has all rows, revisions and idempotency rows of
+// shard's log begins at index 2. The state machine has all rows, revisions and stored results of
 // the split snapshot, and its elapsed time continues from the parent's. The running time does not
 // depend on the number of rows. Any goroutine may call it, and any number of state machines can be
 // made from one split snapshot.
@@ -118,6 +121,7 @@ func NewFromSplitSnapshot(p *SplitSnapshot) *StateMachine {
 		hiddenUpTo:    v.hiddenUpTo,
 		inherited:     v.inherited,
 		configuration: v.configuration,
+		writers:       v.writers.fork(p.writerShares),
 		usage:         p.usage.clone(), // nextExpiry stays 0, so the first entry checks for expired rows
 	}
 	for s := range p.Buckets.Slots {

@@ -50,16 +50,17 @@ type state struct {
 	// StateMachine.expire.
 	nextExpiry uint64
 	replaced   uint64 // bytes of all rows replaced or deleted so far, see View.KeptBy; not in snapshots
-	// inherited is an offset for the log indexes stored in idempotency rows; it is 0 unless a split
-	// created this shard. Rows that came from the parent hold indexes of the parent's log, none
-	// higher than inherited. New rows store their log index plus inherited, so that the two kinds
-	// can be told apart.
+	// inherited is an offset for the log indexes stored in idempotency rows and in the rows of
+	// writers; it is 0 unless a split created this shard. Rows that came from the parent hold
+	// indexes of the parent's log, none higher than inherited. New rows store their log index plus
+	// inherited, so that the two kinds can be told apart.
 	inherited      uint64
 	configuration  Configuration
 	splitSnapshots []*SplitSnapshot // ascending by NewShard; immutable
 	table          *Table           // shard 0 only; immutable
 	slots          [SlotCount]slotContent
 	usage          idempotencyUsage
+	writers        writerRows
 }
 
 // add and subtract update the digest of a slot and the totals for one row (S3).
@@ -82,17 +83,4 @@ func (st *state) subtract(s *slotContent, r row) {
 	if r.isExpiring() {
 		s.removeExpiry(r)
 	}
-}
-
-// addIdempotencyRow and subtractIdempotencyRow do the same for an idempotency row.
-func (st *state) addIdempotencyRow(s Slot, o idempotencyRow) {
-	st.slots[s].digest = st.slots[s].digest.plus(idempotencyRowSum(s, o))
-	st.idempotencyRows++
-	st.usage.add(s, o)
-}
-
-func (st *state) subtractIdempotencyRow(s Slot, o idempotencyRow) {
-	st.slots[s].digest = st.slots[s].digest.minus(idempotencyRowSum(s, o))
-	st.idempotencyRows--
-	st.usage.take(s, o)
 }

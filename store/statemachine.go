@@ -15,7 +15,6 @@ type StateMachine struct {
 	prepared  atomic.Pointer[divisions] // see PrepareSplit
 
 	// Scratch memory that the applying goroutine reuses for each entry.
-	hasher   *hasher
 	commands []Command
 	touched  [SlotCount]bool
 	dirty    []Slot // the slots in touched, in order of the first touch
@@ -29,7 +28,7 @@ type StateMachine struct {
 
 // New returns an empty state machine. Its first command must be an init, unless Restore is called.
 func New() *StateMachine {
-	m := &StateMachine{state: &state{ownership: new(Ownership)}, hasher: newHasher(), dirty: make([]Slot, 0, SlotCount)}
+	m := &StateMachine{state: &state{ownership: new(Ownership)}, dirty: make([]Slot, 0, SlotCount)}
 	m.view.Store(emptyView())
 	return m
 }
@@ -67,8 +66,12 @@ func (m *StateMachine) Step(index, term uint64, entry []byte) ([]Result, error) 
 		return nil, err
 	}
 	m.state.index, m.state.term = index, term
+	before := periodOf(m.state.time)
 	m.state.advance(term, e.Stopwatch)
 	m.clock = e.Time
+	if periodOf(m.state.time) > before {
+		m.expireResults()
+	}
 	m.expire(e.ExpiryLimit)
 	m.passDeadlines(e.ExpiryLimit)
 	results := make([]Result, len(e.Commands))

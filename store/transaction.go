@@ -59,14 +59,14 @@ type Comparison struct {
 //	CommandTransact  Compare, Then, Else
 //	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the primary
 //	                 key's shard also Keys
-//	CommandDecide    ID, Decision
+//	CommandDecide    ID, Decision, KnownThen, KnownElse
 //	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline,
-//	                 ReadElsewhere, FirstDeadlineElsewhere
+//	                 ReadElsewhere, FirstDeadlineElsewhere, KnownThen, KnownElse
 //	CommandFinish    ID, Decision, Keys: those of this shard
 //	CommandForget    ID
 //
-// Command.Key is the primary key. If there is an idempotency key, Command.Value is a hash of the
-// client's request.
+// Command.Key is the primary key. If there is a write id or an idempotency key, Command.Value is a
+// hash of the client's request.
 type Transaction struct {
 	ID       TransactionID
 	Decision Decision
@@ -83,6 +83,10 @@ type Transaction struct {
 	// FirstDeadlineElsewhere is the earliest TransactionResult.FirstDeadline of the other shards,
 	// or 0 if they have none. A commit is refused from that time on.
 	FirstDeadlineElsewhere uint64
+	// KnownThen and KnownElse are set if the transaction has a write id. They have one element for
+	// each operation of the whole transaction: the result that CommandPrepare has computed, or the
+	// zero value for an operation that CommandCommit executes.
+	KnownThen, KnownElse []KeptResult
 }
 
 // TransactionResult is what a transaction command found and did.

@@ -29,9 +29,8 @@ func (m *StateMachine) prepare(c *Command) Result {
 			r.Code = Aborted
 			return r
 		}
-		first := m.state.slots[primary].idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
-		if c.IdempotencyKey != "" && first != nil && first.check() == m.hasher.fingerprint(c) {
-			return first.replay(r, m.state.inherited)
+		if first, isRepeated := m.state.replay(c, r); isRepeated {
+			return first
 		}
 	}
 	if !m.state.mayLock(c, &r) {
@@ -87,13 +86,10 @@ func (m *StateMachine) decideOnce(c *Command, r Result) Result {
 		m.decide(r.Slot, t.ID, Abort, l.keys)
 		r.Code = Aborted
 		return r
-	case c.IdempotencyKey == "":
-		m.execute(c, &r)
-		return r
 	}
 	r = m.executeOnce(c, r)
-	// Abort this attempt if an earlier attempt was executed, or if the idempotency check has
-	// refused this attempt.
+	// Abort this attempt if an earlier attempt was executed, or if its write id or idempotency key
+	// was refused.
 	if r.Replayed || !r.Code.Applied() {
 		m.decide(r.Slot, t.ID, Abort, l.keys)
 	}
@@ -157,7 +153,7 @@ func (m *StateMachine) forgetDecision(c *Command, r Result) Result {
 func (v *View) CommitDeadline() uint64 { return v.time + tombstoneLifetime }
 
 // commit executes CommandCommit. If it does not execute the transaction, it stores nothing: no
-// lock, no decision and no idempotency row. The coordinator can then fall back to CommandPrepare.
+// lock, no decision and no result. The coordinator can then fall back to CommandPrepare.
 func (m *StateMachine) commit(c *Command, r Result) Result {
 	t := c.Transaction
 	if m.state.slots[r.Slot].decisions.get(t.ID[:]) != nil || m.state.time >= t.Deadline {
@@ -175,11 +171,7 @@ func (m *StateMachine) commit(c *Command, r Result) Result {
 	if m.state.evaluate(c, &expected); !expected.Code.Applied() {
 		return expected
 	}
-	if c.IdempotencyKey == "" {
-		m.execute(c, &r)
-	} else {
-		r = m.executeOnce(c, r)
-	}
+	r = m.executeOnce(c, r)
 	if r.Transaction != nil { // executed by this command, rather than replayed or refused
 		m.decide(r.Slot, t.ID, r.Transaction.Decision, t.Keys)
 	}

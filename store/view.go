@@ -17,6 +17,7 @@ type View struct {
 	configuration  Configuration
 	splitSnapshots []*SplitSnapshot
 	table          *Table
+	writers        writerRows
 	changes        changeEnd
 	restores       uint64 // how many snapshots the state machine has restored
 	groups         [groupCount]*slotGroup
@@ -61,6 +62,7 @@ func (v *View) next(st *state, dirty []Slot) *View {
 		configuration:  st.configuration,
 		splitSnapshots: st.splitSnapshots,
 		table:          st.table,
+		writers:        st.writers.freeze(),
 		groups:         v.groups,
 	}
 	for _, s := range dirty {
@@ -102,8 +104,8 @@ func (v *View) Epoch() Epoch { return v.epoch }
 // Keys returns the number of keys in all slots.
 func (v *View) Keys() uint64 { return v.keys }
 
-// Bytes returns DataBytes plus IdempotencyBytes.
-func (v *View) Bytes() uint64 { return v.dataBytes + v.IdempotencyBytes() }
+// Bytes returns the sum of DataBytes, WriterBytes and IdempotencyBytes.
+func (v *View) Bytes() uint64 { return v.dataBytes + v.WriterBytes() + v.IdempotencyBytes() }
 
 // KeptBy returns an upper bound for the extra memory, in bytes, that holding the view older keeps
 // alive in addition to v. That memory consists of the rows that were replaced or deleted between
@@ -182,10 +184,11 @@ func (v *View) IdempotencyRows(idempotencyKey string) []IdempotencyRow {
 // SlotRevision returns the revision of the last change in a slot; 0 if there was none.
 func (v *View) SlotRevision(s Slot) Revision { return v.slot(s).revision }
 
-// Digest returns the sum of the digests of all slots and split snapshots.
+// Digest returns the sum of the digests of all slots, writers and split snapshots.
 func (v *View) Digest() Digest { return v.total().digest() }
 
-func (v *View) total() (total sum) {
+func (v *View) total() sum {
+	total := v.writers.digest
 	for s := range SlotCount {
 		total = total.plus(v.slot(Slot(s)).digest)
 	}

@@ -13,7 +13,7 @@ import (
 // Start this program on several machines. One leads, and the others wait.
 func ExampleCampaign() {
 	ctx := context.Background()
-	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}})
 	if err != nil {
 		log.Fatal(err)
 	}

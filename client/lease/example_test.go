@@ -15,7 +15,7 @@ import (
 // A service registers its address for as long as it runs.
 func ExampleGrant() {
 	ctx := context.Background()
-	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Durati
 			ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}
 	l := &Lease{client: c, prefix: prefix, id: rand.Text(), ttl: ttl, keys: map[string]*ownedKey{}}
-	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl), client.IdempotencyKey(l.id), client.OnlyThisCall())
+	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl))
 	return l, err
 }
 
@@ -114,7 +114,7 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 		}
 	}
 	if owned == nil {
-		owned = &ownedKey{idempotencyKey: client.NewIdempotencyKey()}
+		owned = &ownedKey{}
 		l.keys[key] = owned
 	}
 	owned.revision, owned.unknown = revision, false
@@ -146,7 +146,7 @@ func (l *Lease) KeepAlive(ctx context.Context) error {
 }
 
 func (l *Lease) keepAlive(ctx context.Context) (lost []string, err error) {
-	_, err = l.client.SetExpiry(ctx, l.key(), l.ttl, client.Once())
+	_, err = l.client.SetExpiry(ctx, l.key(), l.ttl)
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, ErrEnded
 	}
@@ -205,7 +205,7 @@ func (l *Lease) write(
 func (l *Lease) transact(
 	ctx context.Context, conditions []wire.Comparison, operations []wire.BatchOperation,
 ) (wire.TransactionReply, error) {
-	return l.client.Transact(ctx, wire.TransactionRequest{Compare: conditions, Then: operations}, client.Once())
+	return l.client.Transact(ctx, wire.TransactionRequest{Compare: conditions, Then: operations})
 }
 
 func (l *Lease) milliseconds() uint64 { return uint64(l.ttl.Milliseconds()) }

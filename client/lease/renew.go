@@ -13,13 +13,12 @@ import (
 // the revision of the lease's last write.
 type ownedKey struct {
 	revision uint64
-	// Each renewal gives the key a new revision. If the reply is lost, the lease repeats the
-	// request with the same idempotency key and idempotency number, and gets the original reply
-	// with that revision. The servers normally remember the reply for ten minutes. After that, the
-	// lease treats the key as lost.
-	idempotencyKey string
-	renewals       uint64 // the idempotency number of the last renewal
-	unknown        bool   // the last renewal has no answer yet
+	// lastRenewal is the write id of the last renewal. Each renewal gives the key a new revision.
+	// If its outcome is unknown, the lease repeats the renewal with the same id, and gets the
+	// original reply with that revision. If that takes longer than wire.WriteIDLifetime, the lease
+	// treats the key as lost.
+	lastRenewal wire.WriteID
+	unknown     bool // the last renewal has no answer yet
 }
 
 // renewAll renews the keys that still belong to the lease. It removes the other keys from the lease
@@ -52,16 +51,15 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 	for i, key := range keys {
 		owned := l.keys[key]
 		if !owned.unknown {
-			owned.renewals++
+			owned.lastRenewal = client.NextWriteID(owned.lastRenewal)
 			owned.unknown = true
 		}
 		operations[i] = wire.BatchOperation{
-			Op:                "expiry",
-			Key:               []byte(key),
-			TTL:               l.milliseconds(),
-			IfRevision:        &owned.revision,
-			IdempotencyKey:    owned.idempotencyKey,
-			IdempotencyNumber: owned.renewals,
+			Op:         "expiry",
+			Key:        []byte(key),
+			TTL:        l.milliseconds(),
+			IfRevision: &owned.revision,
+			WriteID:    owned.lastRenewal,
 		}
 	}
 	results, err := l.client.Batch(ctx, operations, client.OnlyThisCall())

@@ -13,7 +13,7 @@ import (
 // The work ends when it is done, or when the lock is lost.
 func ExampleAcquire() {
 	ctx := context.Background()
-	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}})
 	if err != nil {
 		log.Fatal(err)
 	}

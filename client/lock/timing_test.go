@@ -107,7 +107,7 @@ func runHolders(t *testing.T, seed uint64) {
 func TestRenewalsKeepLockAndToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFake(t, 1)
-		f.mu.every = 3
+		f.mu.every = 5
 		l, err := Acquire(t.Context(), f.connect(t, "a"), "k", Options{})
 		if err != nil {
 			t.Fatal(err)

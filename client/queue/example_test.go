@@ -13,7 +13,7 @@ import (
 // One program adds a job, and a worker does it.
 func ExampleQueue_Take() {
 	ctx := context.Background()
-	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}})
 	if err != nil {
 		log.Fatal(err)
 	}

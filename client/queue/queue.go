@@ -69,8 +69,7 @@ func New(c *client.Client, name string, o Options) (*Queue, error) {
 // unknown, the job may have been added.
 func (q *Queue) Add(ctx context.Context, value []byte) (id string, err error) {
 	id = fmt.Sprintf("%013x-%s", time.Now().UnixMicro(), rand.Text())
-	// With an idempotency key the client can send it again when no reply came.
-	_, err = q.client.Create(ctx, q.jobs+id, value, client.IdempotencyKey(id), client.OnlyThisCall())
+	_, err = q.client.Create(ctx, q.jobs+id, value)
 	return id, err
 }
 
@@ -196,7 +195,7 @@ func (j *Job) Token() uint64 { return j.claim.Token() }
 // Done removes the job from the queue. If it returns an error, for example because ctx has ended,
 // another worker may process the job again.
 func (j *Job) Done(ctx context.Context) error {
-	_, err := j.queue.client.Delete(ctx, j.queue.jobs+j.ID, client.Once())
+	_, err := j.queue.client.Delete(ctx, j.queue.jobs+j.ID)
 	if errors.Is(err, client.ErrNotFound) {
 		err = nil // this worker had lost the job, and another worker has finished it
 	}

@@ -41,7 +41,11 @@ func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 		if o.IdempotencyKey = string(l.text()); o.IdempotencyKey == "" {
 			return o, false
 		}
-		o.IdempotencyNumber = l.positive(`,"idempotency_number":`, MaxIdempotencyNumber)
+	} else if l.skip(`,"write_id":"`) {
+		var err error
+		if o.WriteID, err = ParseWriteID(string(l.text())); err != nil {
+			return o, false
+		}
 	}
 	return o, l.ends() && (o.Value != nil) == (o.Op == "put")
 }

@@ -11,8 +11,8 @@ func usualLines() []string {
 	return []string{
 		`{"op":"get","key":"a"}`,
 		`{"op":"delete","key_base64":"/w==","if_present":true,"if_revision":9999999999999999999}`,
-		`{"op":"put","key":"a","value":"","if_absent":true,"ttl_ms":315360000000,"idempotency_key":"k",` +
-			`"idempotency_number":1}`,
+		`{"op":"put","key":"a","value":"","if_absent":true,"ttl_ms":315360000000,"idempotency_key":"k"}`,
+		`{"op":"put","key":"a","value":"","write_id":"0123456789abcdef-10-00c0ffee"}`,
 		`{"index":0,"status":200,"outcome":"applied","revision":1,"value":"abcde"}`,
 		`{"index":10,"status":200,"outcome":"applied","value_base64":"/w==","ttl_ms":1,"replayed":true,` +
 			`"receipt":{"node":"n"}}`,
@@ -77,17 +77,17 @@ func FuzzAppendLines(f *testing.F) {
 	f.Fuzz(func(t *testing.T, op string, key, value []byte, text string, n uint64, bits uint8) {
 		number := func(bit int) uint64 { return uint64(bits>>bit&1) * (n + uint64(bit)) }
 		o := BatchOperation{
-			Op:                op,
-			Key:               key,
-			Value:             value,
-			IfAbsent:          bits&1 > 0 && op != "restore",
-			IfPresent:         bits&2 > 0,
-			TTL:               number(3),
-			By:                -int64(number(6)),
-			IdempotencyKey:    text,
-			IdempotencyNumber: number(4),
-			Revision:          number(5),
-			BaseRevision:      2 * number(5),
+			Op:             op,
+			Key:            key,
+			Value:          value,
+			IfAbsent:       bits&1 > 0 && op != "restore",
+			IfPresent:      bits&2 > 0,
+			TTL:            number(3),
+			By:             -int64(number(6)),
+			IdempotencyKey: text,
+			WriteID:        WriteID{Writer: number(4), Number: number(4) / 2, Nonce: uint32(number(4))},
+			Revision:       number(5),
+			BaseRevision:   2 * number(5),
 		}
 		if bits>>2&1 > 0 {
 			o.IfRevision = &n

@@ -34,7 +34,9 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	if o.IdempotencyKey != "" {
 		line = appendText(append(line, `,"idempotency_key":`...), o.IdempotencyKey)
 	}
-	line = appendUnlessZero(line, `,"idempotency_number":`, o.IdempotencyNumber)
+	if !o.WriteID.IsZero() {
+		line = append(o.WriteID.appendText(append(line, `,"write_id":"`...)), '"')
+	}
 	line = appendUnlessZero(line, `,"revision":`, o.Revision)
 	line = appendUnlessZero(line, `,"base_revision":`, o.BaseRevision)
 	return append(line, "}\n"...)

@@ -59,10 +59,10 @@ type BatchOperation struct {
 	// increment outside these bounds is refused with CodeNumberRange.
 	Min, Max       *int64
 	IdempotencyKey string // "" means that the write has no idempotency key
-	// IdempotencyNumber lets a sequence of writes share one IdempotencyKey. Each write has a higher
-	// number than the previous write, from 1 to MaxIdempotencyNumber. 0 means that the write is not
-	// part of a sequence. See openapi.yaml.
-	IdempotencyNumber uint64
+	// WriteID, unless zero, is used instead of an IdempotencyKey. Writes of a batch may have the
+	// same writer if their numbers increase. A shard then executes a write only after the write
+	// before it, and otherwise refuses it with CodeWriteIDGap.
+	WriteID WriteID
 	// These fields are for restore operations only. Revision is the key's revision in the backup.
 	// BaseRevision must match the preceding RestoreRequest.
 	Revision, BaseRevision uint64
@@ -101,7 +101,7 @@ type BatchResult struct {
 	// The remaining fields are set only in auto-batches; see AutoBatchQuery.
 	TTL       uint64    // time until the key expires, in ms; 0 if it has no TTL
 	ExpiresAt time.Time // the key's deadline, if it has a deadline instead of a TTL
-	Replayed  bool      // an earlier request with the same idempotency key executed the write
+	Replayed  bool      // an earlier request with the same write id or idempotency key executed the write
 	Receipt   *Receipt  // nil if no replica executed the operation; shared between results, so do not modify it
 }
 
@@ -117,9 +117,6 @@ type IdempotencyResult struct {
 	Slot           uint8   `json:"slot"`
 	// Succeeded is set for a transaction that was executed, and says whether its comparisons held.
 	Succeeded *bool `json:"succeeded,omitempty"`
-	// Number is set for a sequence of writes with idempotency numbers. It is the last number, and
-	// this result describes that write.
-	Number uint64 `json:"idempotency_number,omitempty"`
 	// Time is when the write was applied, by the leader's clock, in whole seconds.
 	Time time.Time `json:"time"`
 }
@@ -283,6 +280,11 @@ type NodeStatus struct {
 	// SlowLinks lists the nodes that this replica avoids as leaders, because their network links
 	// were very slow.
 	SlowLinks []string `json:"slow_links,omitempty"`
+	// OverWriterShare and OverIdempotencyShare name the tokens whose writes this replica has
+	// refused in the last minute with CodeTooManyWriters and with CodeIdempotencyFull. The name ""
+	// stands for clients that have no stored token.
+	OverWriterShare      []string `json:"over_writer_share,omitempty"`
+	OverIdempotencyShare []string `json:"over_idempotency_share,omitempty"`
 	// Operations counts the reads and writes that this replica was asked for since it was opened.
 	Operations uint64 `json:"operations"`
 	Epoch      uint64 `json:"epoch"`

@@ -118,7 +118,7 @@ type batchOperationJSON struct {
 	Min            *int64  `json:"min,omitempty"`
 	Max            *int64  `json:"max,omitempty"`
 	IdempotencyKey *string `json:"idempotency_key,omitempty"`
-	Number         *uint64 `json:"idempotency_number,omitempty"`
+	WriteID        *string `json:"write_id,omitempty"`
 	Revision       uint64  `json:"revision,omitempty"`
 	BaseRevision   uint64  `json:"base_revision,omitempty"`
 }
@@ -145,8 +145,9 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 	if o.sendsBy() {
 		j.By = &o.By
 	}
-	if o.IdempotencyNumber != 0 {
-		j.Number = &o.IdempotencyNumber
+	if !o.WriteID.IsZero() {
+		text := o.WriteID.String()
+		j.WriteID = &text
 	}
 	j.Key, j.KeyBase64 = textOrBase64(o.Key)
 	if o.sendsValue() {
@@ -167,7 +168,7 @@ func (o *BatchOperation) sendsBy() bool { return o.Op == "increment" || o.By != 
 // batchFields are the names of batchOperationJSON's fields.
 var batchFields = [...]string{
 	"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms",
-	"expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "base_revision",
+	"expires_at", "by", "min", "max", "idempotency_key", "write_id", "revision", "base_revision",
 }
 
 // UnmarshalJSON is the inverse of MarshalJSON. It rejects ambiguous input, so that a conditional
@@ -197,8 +198,10 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 		o.IdempotencyKey = *j.IdempotencyKey
 	}
 	o.IfRevision = j.IfRevision
-	if j.Number != nil {
-		o.IdempotencyNumber = *j.Number
+	if j.WriteID != nil {
+		if o.WriteID, err = ParseWriteID(*j.WriteID); err != nil {
+			return fmt.Errorf("write_id: %w", err)
+		}
 	}
 	if j.TTL != nil {
 		o.TTL = *j.TTL
@@ -227,8 +230,8 @@ func (j *batchOperationJSON) validate() error {
 		return errors.New("if_revision 0 is no revision: use if_absent for a key that must not be there")
 	case j.IdempotencyKey != nil && *j.IdempotencyKey == "":
 		return errors.New("idempotency_key is empty: give one of your own, or leave the field out")
-	case j.Number != nil && (*j.Number == 0 || *j.Number > MaxIdempotencyNumber || j.IdempotencyKey == nil):
-		return fmt.Errorf("idempotency_number goes with an idempotency_key, from 1 to %d", uint64(MaxIdempotencyNumber))
+	case j.WriteID != nil && j.IdempotencyKey != nil:
+		return errors.New("write_id and idempotency_key exclude each other: give one")
 	case (j.Op == "put" || j.Op == "restore") && !given:
 		return errors.New(`a ` + j.Op + ` needs value or value_base64 ("value":"" for the empty value)`)
 	// An unknown op passes here: the caller reports it.
@@ -245,8 +248,10 @@ func (j *batchOperationJSON) validate() error {
 		return errors.New("only an increment takes by, min and max")
 	case j.Op == "restore" && (j.Revision == 0 || j.BaseRevision < j.Revision):
 		return errors.New("a restore needs revision, and a base_revision that is not below it")
-	case j.Op == "restore" && (j.IfAbsent || j.IfPresent || j.IfRevision != nil || j.IdempotencyKey != nil):
-		return errors.New("a restore takes no condition and no idempotency_key: it is safe to repeat without them")
+	case j.Op == "restore" && (j.IfAbsent || j.IfPresent || j.IfRevision != nil):
+		return errors.New("a restore takes no condition")
+	case j.Op == "restore" && (j.IdempotencyKey != nil || j.WriteID != nil):
+		return errors.New("a restore takes no idempotency_key and no write_id: it is safe to repeat without them")
 	case j.Op != "restore" && j.Revision+j.BaseRevision > 0:
 		return errors.New("only a restore takes revision and base_revision")
 	}

@@ -23,8 +23,9 @@ const (
 	// request.
 	HeaderCluster        = "Kvorum-Cluster"
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
+	HeaderWriteID        = "Kvorum-Write-Id" // see WriteID
 	// HeaderReplayed is "true" if the reply is the stored reply to an earlier request with the same
-	// Idempotency-Key.
+	// write id or Idempotency-Key.
 	HeaderReplayed = "Kvorum-Replayed"
 	// HeaderExpiresIn is the time until the key expires, in seconds with 3 decimals. It is absent
 	// if the key does not expire.
@@ -56,7 +57,6 @@ const (
 	MaxValueBytes          = 1 << 20
 	HighestMaxValueBytes   = 16 << 20 // the highest allowed --max-value-bytes
 	MaxIdempotencyKeyBytes = 255
-	MaxIdempotencyNumber   = 1<<40 - 1
 	MaxBatchOperations     = 10_000
 	MaxBatchBytes          = 16 << 20
 	MaxListLimit           = 100_000

@@ -16,8 +16,8 @@ info:
     /v1/operations/{idempotency-key}`, or repeat the write with the same `Idempotency-Key`. A reply without the header
     comes from a proxy or another intermediary; treat its outcome as unknown.
 
-    If a write with an idempotency key gets `overloaded`, `transaction-conflict`, 503 or 507, its outcome is `unknown`,
-    because this attempt had no effect but an earlier attempt may have been applied.
+    If a write with a write id or an idempotency key gets `transaction-conflict`, 429, 503 or 507, its outcome is
+    `unknown`, because this attempt had no effect but an earlier attempt may have been applied.
 
     If one replica executed the request, the reply has a receipt: the headers `Kvorum-Node` to `Kvorum-Consistency`.
     Listings and batches involve several shards, so their replies have no receipt.
@@ -165,6 +165,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WriteID'
       requestBody:
         description: The value, up to 1 MiB unless the node was started with another limit
         required: false
@@ -199,7 +200,7 @@ paths:
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '415': {$ref: '#/components/responses/NotSupported'}
         '422': &reused
-          description: The Idempotency-Key was already used for a different request
+          description: The Idempotency-Key or the write id was already used for a different request
           headers: *refused
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -215,6 +216,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WriteID'
       responses:
         '204':
           description: Deleted
@@ -254,6 +256,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WriteID'
       responses:
         '200':
           description: The sum, in decimal digits
@@ -301,6 +304,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WriteID'
       responses:
         '200':
           description: Changed
@@ -466,6 +470,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/RequestID'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WriteID'
       requestBody:
         required: true
         content:
@@ -494,7 +499,7 @@ paths:
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/NotSupported'}
         '422':
-          description: The Idempotency-Key was already used for a different request
+          description: The Idempotency-Key or the write id was already used for a different request
           headers: *failed
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -572,7 +577,7 @@ paths:
           in: query
           description: |
             For client libraries that combine concurrent calls to one shard into a batch. The operations are unordered
-            and cannot have an `idempotency_number`. Each result contains everything that the reply to a single request
+            and must have different writers. Each result contains everything that the reply to a single request
             would contain, and even valid UTF-8 may be returned as base64. An operation that would delay the others gets
             `send-alone` and is not applied; send it as a single request. All operations after the first 1,024 also get
             `send-alone`.
@@ -1309,12 +1314,18 @@ components:
         Repeating a request with the same idempotency key returns the first reply and does not execute the request
         again. A different request with the same idempotency key gets 422.
 
-        A shard always remembers an idempotency key for at least 2 minutes. It remembers it for at least 10 minutes if
-        it gets fewer than about 750,000 single writes and 300,000 batched writes with new idempotency keys in that
-        time. These numbers assume 64 MiB for idempotency keys, which is the default on nodes with at least 1 GiB of
-        memory; smaller nodes have less. If there is no room for its idempotency key, a write gets 429 and is not
-        executed. The room is divided so that a flood of writes with idempotency keys leaves some room for other writes.
+        A shard remembers an idempotency key for 10 minutes. If the token has used up its share of the memory for
+        idempotency keys, a write with a new key gets 429 and is not executed.
       schema: {type: string, minLength: 1, maxLength: 255}
+    WriteID:
+      name: Kvorum-Write-Id
+      in: header
+      description: |
+        WRITER-NUMBER-NONCE, for client libraries, instead of an Idempotency-Key. A writer is random and has at most one
+        write in flight. Each of its writes has a higher number than the one before, and a random nonce. A shard
+        remembers the last write of each writer for 2 minutes, and returns the first reply if that write is repeated.
+        A lower number gets 409 write-id-passed, and a different request with the same number gets 422 write-id-reused.
+      schema: {type: string, pattern: '^[0-9a-f]{16}-[1-9][0-9]*-[0-9a-f]{8}$'}
     RequestID:
       name: X-Request-Id
       in: header
@@ -1374,8 +1385,8 @@ components:
       schema: {type: string, pattern: '^[0-9]+\.[0-9]{3}$'}
     Replayed:
       description: >-
-        The Idempotency-Key was seen before, and this is the stored reply to the first request. Nothing was executed
-        this time
+        The write id or Idempotency-Key was seen before, and this is the stored reply to the first request. Nothing was
+        executed this time
       required: false
       schema: {type: string, enum: ['true']}
     RetryAfter:
@@ -1421,8 +1432,8 @@ components:
       content: *problem
     Overloaded:
       description: >-
-        Too many requests are in flight, or there were too many recent writes with an Idempotency-Key. This attempt had
-        no effect
+        Too many requests are in flight, or the token has used up its share of the memory for writers or idempotency
+        keys. This attempt had no effect
       headers: &retry
         <<: *plain
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
@@ -1480,8 +1491,11 @@ components:
             - wrong-cluster
             - idempotency-key-reused
             - idempotency-store-full
-            - idempotency-number-passed
-            - idempotency-number-gap
+            - write-id-reused
+            - write-id-passed
+            - write-id-gap
+            - too-many-writers
+            - value-not-kept
             - overloaded
             - internal
             - no-leader
@@ -1616,19 +1630,14 @@ components:
         min: {type: integer, format: int64, description: 'Increment only: a lower sum is refused with number-out-of-range'}
         max: {type: integer, format: int64, description: 'Increment only: a higher sum is refused with number-out-of-range'}
         idempotency_key: {type: string, minLength: 1, maxLength: 255}
-        idempotency_number:
-          type: integer
-          minimum: 1
-          maximum: 1099511627775
+        write_id:
+          type: string
+          pattern: '^[0-9a-f]{16}-[1-9][0-9]*-[0-9a-f]{8}$'
           description: |
-            A sequence number for long streams of writes. All writes of the stream use the same idempotency_key, and
-            each write has a higher number than the previous one. The shard remembers only the last number in each slot,
-            so the stream never runs out of room for idempotency keys. Send the next batch with this idempotency key
-            only after every write of the previous batch was executed or permanently refused.
-
-            A write whose number is lower than the last executed number gets 409 idempotency-number-passed. If the
-            writes were sent in order, this means that the write was executed earlier. A write whose predecessor in the
-            batch was not executed gets 409 idempotency-number-gap; send both writes again
+            As the header Kvorum-Write-Id. Writes of a batch may have the same writer if their numbers increase. A write
+            whose predecessor in the same shard was not executed then gets 409 write-id-gap; send both writes again.
+            Send the writer's next batch only after every write of this batch was executed or permanently refused. If
+            you keep to this, write-id-passed means that the write was executed earlier
         revision: {type: integer, minimum: 1, description: 'Restore only: the revision that the key has in the backup'}
         base_revision: {type: integer, minimum: 1, description: 'Restore only: the base_revision that was sent to POST /v1/restore'}
     TransactionRequest:
@@ -1641,7 +1650,7 @@ components:
         then: &operations
           type: array
           description: >-
-            These operations cannot have conditions or an idempotency_key. Each key may appear only once in the list
+            These operations cannot have conditions, an idempotency_key or a write_id. Each key may appear only once
           items: {$ref: '#/components/schemas/BatchOperation'}
         else: *operations
     Comparison:
@@ -1669,7 +1678,12 @@ components:
         results:
           type: array
           items: {$ref: '#/components/schemas/BatchResult'}
-        replayed: {type: boolean, description: 'The transaction was already executed with this Idempotency-Key. A replayed reply has no results'}
+        replayed:
+          type: boolean
+          description: |
+            An earlier request has executed the transaction. With a write id, the results have their status and the sums
+            of increments, and revisions if one shard has all keys; a get that found its key has 410 value-not-kept.
+            With an Idempotency-Key there are no results
     BatchResult:
       type: object
       additionalProperties: false
@@ -1710,7 +1724,6 @@ components:
         shard: {type: integer, minimum: 0}
         slot: {type: integer, minimum: 0, maximum: 255}
         succeeded: {type: boolean, description: 'For a transaction that was executed, whether its comparisons held'}
-        idempotency_number: {type: integer, minimum: 1, description: 'For writes with an idempotency_number, the number of the last write. The other fields describe that write'}
         time: {type: string, format: date-time, description: "When it was executed, by the leader's clock, in whole seconds"}
     Member:
       type: object
@@ -1949,7 +1962,7 @@ components:
         epoch: {type: integer}
         keys: {type: integer}
         bytes: {type: integer, description: 'The memory that the data uses'}
-        quota_bytes: {type: integer, description: 'The memory limit for data and for writes in flight. A put that would exceed it gets 507. Idempotency keys have a separate limit'}
+        quota_bytes: {type: integer, description: 'The memory limit for data and for writes in flight. A put that would exceed it gets 507. Write ids and idempotency keys have a separate limit'}
         digest: {type: string}
         ready: {type: boolean}
         not_ready:
@@ -1974,6 +1987,8 @@ components:
             learners: {type: array, items: {type: string}}
         needs_part: {type: boolean, description: 'The shard was made by a split, and this replica has no snapshot of its own yet'}
         handover_seconds: {type: number, description: 'For a shard that was created by a split, how long its keys accepted no writes during the handover. Only the first leader of the shard reports this'}
+        over_writer_share: {type: array, items: {type: string}, description: 'The tokens whose writes got too-many-writers in the last minute. The empty name stands for clients without a stored token'}
+        over_idempotency_share: {type: array, items: {type: string}, description: 'The same for idempotency-store-full'}
         slow_links: {type: array, items: {type: string}, description: 'The nodes that this replica avoids as leaders because their network links were very slow'}
         snapshot_transfers:
           type: array

@@ -25,8 +25,11 @@ const (
 	CodeSlotMoved           Code = "slot-moved"
 	CodeIdempotencyMismatch Code = "idempotency-key-reused"
 	CodeIdempotencyFull     Code = "idempotency-store-full"
-	CodeIdempotencyPassed   Code = "idempotency-number-passed"
-	CodeIdempotencyGap      Code = "idempotency-number-gap"
+	CodeWriteIDReused       Code = "write-id-reused"
+	CodeWriteIDPassed       Code = "write-id-passed"
+	CodeWriteIDGap          Code = "write-id-gap"
+	CodeTooManyWriters      Code = "too-many-writers"
+	CodeValueNotKept        Code = "value-not-kept"
 	CodeOverloaded          Code = "overloaded"
 	CodeInternal            Code = "internal"
 	CodeNoLeader            Code = "no-leader"
@@ -90,24 +93,28 @@ var Codes = map[Code]CodeRow{
 	CodeIdempotencyFull: {
 		http.StatusTooManyRequests, NotApplied, "Too many recent writes under an Idempotency-Key", 10,
 	},
-	CodeIdempotencyPassed: {http.StatusConflict, Unknown, "A write with a higher idempotency number was executed", 0},
-	CodeIdempotencyGap:    {http.StatusConflict, NotApplied, "The previous write of the sequence was not executed", 0},
-	CodeOverloaded:        {http.StatusTooManyRequests, NotApplied, "Too many requests in flight", 1},
-	CodeInternal:          {http.StatusInternalServerError, Unknown, "The server failed", 0},
-	CodeNoLeader:          {http.StatusServiceUnavailable, NotApplied, "The shard has no leader at the moment", 1},
-	CodeNotReady:          {http.StatusServiceUnavailable, NotApplied, "The replica is not ready", 1},
-	CodeWrongCluster:      {http.StatusServiceUnavailable, NotApplied, "The request is for another cluster", 1},
-	CodeDraining:          {http.StatusServiceUnavailable, NotApplied, "The node is shutting down", 1},
-	CodeDiskStalled:       {http.StatusServiceUnavailable, NotApplied, "The disk does not answer", 1},
-	CodeReadTimeout:       {http.StatusServiceUnavailable, NotApplied, "The read could not be confirmed in time", 1},
-	CodeUnreachable:       {http.StatusServiceUnavailable, NotApplied, "No replica of the shard could be reached", 1},
-	CodeUnknownOutcome:    {http.StatusGatewayTimeout, Unknown, "The outcome is unknown", 0},
-	CodeDiskFull:          {http.StatusInsufficientStorage, NotApplied, "The disk is full", 0},
-	CodeForeignPage:       {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
-	CodeForeignHost:       {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
-	CodeContent:           {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not supported", 0},
-	CodeLengthRequired:    {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
-	CodeNotImplemented:    {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
+	CodeWriteIDReused:  {http.StatusUnprocessableEntity, NotApplied, "The write id was used for another request", 0},
+	CodeWriteIDPassed:  {http.StatusConflict, Unknown, "A later write of the same writer was executed", 0},
+	CodeWriteIDGap:     {http.StatusConflict, NotApplied, "The previous write of the same writer was not executed", 0},
+	CodeTooManyWriters: {http.StatusTooManyRequests, NotApplied, "Too many new writers in the last minutes", 2},
+	// only in the results of a repeated transaction
+	CodeValueNotKept:   {http.StatusGone, Applied, "The value that the first attempt has read is not kept", 0},
+	CodeOverloaded:     {http.StatusTooManyRequests, NotApplied, "Too many requests in flight", 1},
+	CodeInternal:       {http.StatusInternalServerError, Unknown, "The server failed", 0},
+	CodeNoLeader:       {http.StatusServiceUnavailable, NotApplied, "The shard has no leader at the moment", 1},
+	CodeNotReady:       {http.StatusServiceUnavailable, NotApplied, "The replica is not ready", 1},
+	CodeWrongCluster:   {http.StatusServiceUnavailable, NotApplied, "The request is for another cluster", 1},
+	CodeDraining:       {http.StatusServiceUnavailable, NotApplied, "The node is shutting down", 1},
+	CodeDiskStalled:    {http.StatusServiceUnavailable, NotApplied, "The disk does not answer", 1},
+	CodeReadTimeout:    {http.StatusServiceUnavailable, NotApplied, "The read could not be confirmed in time", 1},
+	CodeUnreachable:    {http.StatusServiceUnavailable, NotApplied, "No replica of the shard could be reached", 1},
+	CodeUnknownOutcome: {http.StatusGatewayTimeout, Unknown, "The outcome is unknown", 0},
+	CodeDiskFull:       {http.StatusInsufficientStorage, NotApplied, "The disk is full", 0},
+	CodeForeignPage:    {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
+	CodeForeignHost:    {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
+	CodeContent:        {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not supported", 0},
+	CodeLengthRequired: {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
+	CodeNotImplemented: {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
 	CodeBackupDisturbed: {
 		http.StatusServiceUnavailable, NotApplied, "Concurrent writes kept the backup from starting", 1,
 	},
@@ -127,13 +134,15 @@ var Codes = map[Code]CodeRow{
 }
 
 // IsTemporary reports whether the code means that the request was refused because of the cluster's
-// current state, before its idempotency key was looked up. The refused attempt is not applied, but
-// an earlier attempt may have been. So if the write has an idempotency key, the reply carries this
-// code with the outcome Unknown.
+// current state. The refused attempt is not applied, but an earlier attempt may have been, or may
+// still be. So if the write has a write id or an idempotency key, the reply carries this code with
+// the outcome Unknown.
 func (c Code) IsTemporary() bool {
-	status := Codes[c].Status
-	return c == CodeOverloaded || c == CodeTransactionConflict || status == http.StatusServiceUnavailable ||
-		status == http.StatusInsufficientStorage
+	switch Codes[c].Status {
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusInsufficientStorage:
+		return true
+	}
+	return c == CodeTransactionConflict
 }
 
 // Problem is the body of every error reply (RFC 9457, application/problem+json). Detail says what

@@ -14,8 +14,8 @@ const (
 
 // TransactionRequest is the body of POST /v1/txn. If all comparisons hold, the operations of Then
 // are executed, and otherwise those of Else. The whole transaction is atomic. A key may appear at
-// most once in Then and at most once in Else. The operations cannot have conditions or idempotency
-// keys of their own.
+// most once in Then and at most once in Else. The operations cannot have conditions, write ids or
+// idempotency keys of their own.
 type TransactionRequest struct {
 	Compare []Comparison     `json:"compare,omitempty"`
 	Then    []BatchOperation `json:"then,omitempty"`
@@ -110,8 +110,10 @@ func (c *Comparison) UnmarshalJSON(b []byte) error {
 // TransactionReply is the reply of POST /v1/txn.
 type TransactionReply struct {
 	Succeeded bool `json:"succeeded"` // all comparisons held, and Then was executed
-	// Results are those of the operations that were executed, in their order. They are missing if
-	// the transaction was executed before, under the same idempotency key.
+	// Results are those of the operations that were executed, in their order. If Replayed is set,
+	// they have no values that were read (see CodeValueNotKept), and have revisions only if one
+	// shard has all keys. A repetition has no results at all if it has an idempotency key, or if
+	// its token had used up its memory for write ids.
 	Results  []BatchResult `json:"results"`
 	Replayed bool          `json:"replayed,omitempty"`
 }

@@ -28,7 +28,6 @@ func TestBashCompletesCommandsAndFlags(t *testing.T) {
 		{"kvorum get k --consistency ", "bounded linearizable stale"},
 		{"kvorum --endpoint host:80 cluster tr", "transfer-leader"},
 		{"kvorum import /etc/host", ""}, // bash itself completes file names
-		{"kvorum import f --no-", "--no-idempotency-keys"},
 	}
 	for _, test := range tests {
 		// Readline splits the line like this before it calls the function.

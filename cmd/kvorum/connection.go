@@ -143,13 +143,20 @@ func (v valueArgument) read(p *program) ([]byte, error) {
 
 // writing holds the flags of all writes.
 type writing struct {
-	IfRevision     *uint64             `placeholder:"N" help:"Only if the key is at this revision."`
-	IdempotencyKey givenIdempotencyKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes (two under heavy load). Default: a random idempotency key."`
+	IfRevision *uint64 `placeholder:"N" help:"Only if the key is at this revision."`
+	repeating  `embed:""`
+}
+
+// repeating holds the flags with which several commands can send the same write. The retries of one
+// command are safe without them.
+type repeating struct {
+	IdempotencyKey givenIdempotencyKey `placeholder:"TEXT" xor:"repeat" help:"Execute once, however often the command is repeated with this text within ten minutes."`
+	WriteID        givenWriteID        `placeholder:"ID" xor:"repeat" help:"Repeat a write whose outcome was unknown. Its error message gives the id."`
 }
 
 // givenIdempotencyKey is an idempotency key from the command line. An empty value is rejected,
-// because it usually comes from a shell variable that was never set. If a random idempotency key
-// were used instead, repeating the command would execute the write again.
+// because it usually comes from a shell variable that was never set. If the value were ignored,
+// repeating the command would execute the write again.
 type givenIdempotencyKey string
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -158,17 +165,32 @@ func (k *givenIdempotencyKey) UnmarshalText(text []byte) error {
 	return wire.CheckIdempotencyKey(string(text))
 }
 
+// givenWriteID is a write id from the command line.
+type givenWriteID wire.WriteID
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *givenWriteID) UnmarshalText(text []byte) error {
+	parsed, err := wire.ParseWriteID(string(text))
+	*id = givenWriteID(parsed)
+	return err
+}
+
+// options returns the options of the command's write. Without a flag the write gets a new write id,
+// so that it can be repeated even after --attempts=1.
+func (r repeating) options() []client.Option {
+	switch id := wire.WriteID(r.WriteID); {
+	case !id.IsZero():
+		return []client.Option{client.WriteID(id)}
+	case r.IdempotencyKey != "":
+		return []client.Option{client.IdempotencyKey(string(r.IdempotencyKey))}
+	}
+	return []client.Option{client.WriteID(client.NextWriteID(wire.WriteID{})), client.OnlyThisCall()}
+}
+
 func (w writing) options() []client.Option {
-	var list []client.Option
+	list := w.repeating.options()
 	if w.IfRevision != nil {
 		list = append(list, client.IfRevision(*w.IfRevision))
 	}
-	if w.IdempotencyKey != "" {
-		list = append(list, client.IdempotencyKey(string(w.IdempotencyKey)))
-	}
 	return list
 }
-
-// exactlyOnce gives every write an idempotency key, so that it can be retried and the command
-// seldom ends with an unknown outcome.
-func exactlyOnce(c *client.Config) { c.AutoIdempotency = true }

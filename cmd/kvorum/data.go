@@ -66,7 +66,7 @@ func (c connection) store(p *program, v valueArgument, options []client.Option) 
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(exactlyOnce)
+	kv, err := c.open(nil)
 	if err != nil {
 		return err
 	}

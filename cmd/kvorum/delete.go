@@ -21,15 +21,15 @@ func (c *deleteCmd) Run(p *program) error {
 	if (c.Key == "") == (c.Prefix == "") {
 		return cli.Usagef("give a key, or --prefix for all keys with a prefix")
 	}
-	if c.Prefix != "" && len(c.options()) > 0 {
+	if c.Prefix != "" && c.writing != (writing{}) {
 		return cli.Usagef(
-			"--prefix takes no --if-revision and no --idempotency-key: a delete by prefix is safe to repeat")
+			"--prefix takes no --if-revision, --idempotency-key or --write-id: a delete by prefix is safe to repeat")
 	}
 	key, err := asQuoted(c.Key+c.Prefix, c.Quoted)
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(exactlyOnce)
+	kv, err := c.open(nil)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (c *expireCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(exactlyOnce)
+	kv, err := c.open(nil)
 	if err != nil {
 		return err
 	}

@@ -55,9 +55,9 @@ type fakeStore struct {
 	values   map[string]string
 	ttl      map[string]time.Duration // of keys that were stored with one
 	revision map[string]uint64
-	keyed    map[string]wire.BatchResult // by idempotency key
-	// the last one, by idempotency key and last byte of the key
-	numbers  map[string]uint64
+	keyed    map[string]wire.BatchResult // by idempotency key or write id
+	// the number of the last write, by writer
+	numbers  map[uint64]uint64
 	executed int // writes
 	batches  int
 	before   func(s *fakeStore, w http.ResponseWriter, r *http.Request) bool
@@ -70,7 +70,7 @@ func newFakeStore(t *testing.T) (*fakeStore, string) {
 		ttl:      map[string]time.Duration{},
 		revision: map[string]uint64{},
 		keyed:    map[string]wire.BatchResult{},
-		numbers:  map[string]uint64{},
+		numbers:  map[uint64]uint64{},
 	}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
@@ -129,7 +129,7 @@ func (s *fakeStore) single(w http.ResponseWriter, r *http.Request, key string) {
 		Value:          body,
 		IfAbsent:       r.Header.Get("If-None-Match") == "*",
 		IfPresent:      r.Header.Get("If-Match") == "*",
-		IdempotencyKey: r.Header.Get(wire.HeaderIdempotencyKey),
+		IdempotencyKey: r.Header.Get(wire.HeaderIdempotencyKey) + r.Header.Get(wire.HeaderWriteID),
 	}
 	if r.Method == http.MethodDelete {
 		operation.Op = "delete"
@@ -169,14 +169,14 @@ func (s *fakeStore) deletePrefix(w http.ResponseWriter, prefix string) {
 func (s *fakeStore) batch(w http.ResponseWriter, r *http.Request) {
 	s.batches++
 	body, _ := io.ReadAll(r.Body)
-	encoder, n, before := json.NewEncoder(w), 0, map[string]uint64{}
+	encoder, n, before := json.NewEncoder(w), 0, map[uint64]uint64{}
 	for scanner := bufio.NewScanner(bytes.NewReader(body)); scanner.Scan(); n++ {
 		var operation wire.BatchOperation
 		if err := json.Unmarshal(scanner.Bytes(), &operation); err != nil {
 			panic(err)
 		}
 		var result wire.BatchResult
-		if operation.IdempotencyNumber > 0 {
+		if !operation.WriteID.IsZero() {
 			result = s.executeSequenced(operation, before)
 		} else {
 			result = s.execute(operation)
@@ -187,18 +187,17 @@ func (s *fakeStore) batch(w http.ResponseWriter, r *http.Request) {
 	_ = encoder.Encode(wire.End{Complete: true, Count: n})
 }
 
-// executeSequenced handles writes with sequence numbers like the servers. before has the number of
-// the previous write in this batch.
-func (s *fakeStore) executeSequenced(o wire.BatchOperation, before map[string]uint64) wire.BatchResult {
-	in, number := o.IdempotencyKey+string(o.Key[len(o.Key)-1:]), o.IdempotencyNumber
+// executeSequenced handles writes with write ids like the servers. before has the number of each
+// writer's previous write in this batch.
+func (s *fakeStore) executeSequenced(o wire.BatchOperation, before map[uint64]uint64) wire.BatchResult {
+	in, number := o.WriteID.Writer, o.WriteID.Number
 	after := before[in]
 	before[in] = number
-	problem := wire.NewProblem(wire.CodeIdempotencyPassed, "said the fake store")
+	problem := wire.NewProblem(wire.CodeWriteIDPassed, "said the fake store")
 	switch {
 	case s.numbers[in] < after:
-		problem = wire.NewProblem(wire.CodeIdempotencyGap, "said the fake store")
+		problem = wire.NewProblem(wire.CodeWriteIDGap, "said the fake store")
 	case s.numbers[in] < number:
-		o.IdempotencyKey = ""
 		result := s.execute(o)
 		if result.Outcome == wire.Applied {
 			s.numbers[in] = number

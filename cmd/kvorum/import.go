@@ -11,14 +11,13 @@ import (
 )
 
 type importCmd struct {
-	File            string        `arg:"" help:"The file; - is standard input. Each line is JSON as 'kvorum list --json' prints it: {\"key\":...,\"value\":...}, or key_base64 and value_base64 for any bytes."`
-	Lines           bool          `help:"Each line is a key, and its line number (from 1) is the value. A carriage return at its end is removed; empty lines are skipped."`
-	Progress        string        `placeholder:"FILE" help:"Record the progress in this file, so that the same command resumes after an interruption."`
-	Parallel        int           `default:"8" help:"Requests at a time (default ${default})."`
-	Batch           int           `default:"500" help:"Lines per request, 1 to 10000 (default ${default})."`
-	RetryFor        time.Duration `default:"2m" help:"Give up when nothing could be stored for this long (default ${default})."`
-	IdempotencyKeys bool          `default:"true" negatable:"" help:"Send lines under idempotency keys, so that each is executed once whatever happens. Without them a line may be written twice, with the same value."`
-	connection      `embed:""`
+	File       string        `arg:"" help:"The file; - is standard input. Each line is JSON as 'kvorum list --json' prints it: {\"key\":...,\"value\":...}, or key_base64 and value_base64 for any bytes."`
+	Lines      bool          `help:"Each line is a key, and its line number (from 1) is the value. A carriage return at its end is removed; empty lines are skipped."`
+	Progress   string        `placeholder:"FILE" help:"Record the progress in this file, so that the same command resumes after an interruption."`
+	Parallel   int           `default:"8" help:"Requests at a time (default ${default})."`
+	Batch      int           `default:"500" help:"Lines per request, 1 to 10000 (default ${default})."`
+	RetryFor   time.Duration `default:"2m" help:"Give up when nothing could be stored for this long (default ${default})."`
+	connection `embed:""`
 }
 
 // Help is shown by 'kvorum import --help'.
@@ -52,12 +51,11 @@ func (c *importCmd) Run(p *program) error {
 	}
 	defer in.Close()
 	job, err := importer.NewJob(p.ctx, kv, in, state, importer.Options{
-		Lines:           c.Lines,
-		Progress:        c.Progress,
-		Parallel:        c.Parallel,
-		Batch:           c.Batch,
-		RetryFor:        c.RetryFor,
-		IdempotencyKeys: c.IdempotencyKeys,
+		Lines:    c.Lines,
+		Progress: c.Progress,
+		Parallel: c.Parallel,
+		Batch:    c.Batch,
+		RetryFor: c.RetryFor,
 	})
 	if err != nil {
 		return err

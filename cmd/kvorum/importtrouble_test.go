@@ -72,38 +72,16 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 		s.before = nil
 		s.refuse = func(wire.BatchOperation) wire.Code {
 			if refusals++; refusals < 250 {
-				return wire.CodeIdempotencyFull
+				return wire.CodeTooManyWriters
 			}
 			return ""
 		}
 	})
 	_, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 100), "--endpoint", url)
-	if code != exitOK || strings.Count(stderr, "--no-idempotency-keys") != 1 {
+	if code != exitOK || strings.Count(stderr, "too-many-writers") != 1 {
 		t.Error(stderr, code)
 	}
 	s.checkWords(t, 100)
-	if _, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 100), "--no-idempotency-keys", "--endpoint",
-		url); code != exitOK || s.executed != 200 {
-		t.Error(stderr, code, s.executed)
-	}
-}
-
-// TestImportUsesOwnKeysWithoutSpaceForNumbers checks that each line is stored once with its own
-// idempotency key if other clients have used up the space for sequenced keys.
-func TestImportUsesOwnKeysWithoutSpaceForNumbers(t *testing.T) {
-	t.Parallel()
-	s, url := newFakeStore(t)
-	s.refuse = func(o wire.BatchOperation) wire.Code {
-		if o.IdempotencyNumber > 0 || o.IdempotencyKey == "" {
-			return wire.CodeIdempotencyFull
-		}
-		return ""
-	}
-	_, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 10000), "--endpoint", url)
-	if code != exitOK || s.executed != 10000 || s.batches > 300 || strings.Contains(stderr, "trying again") {
-		t.Error(code, s.executed, s.batches, stderr)
-	}
-	s.checkWords(t, 10000)
 }
 
 // TestImportIntoFullStoreSaysWhy checks that the servers' reason is printed at once, not only when

@@ -32,7 +32,7 @@ func (c *incrCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(exactlyOnce)
+	kv, err := c.open(nil)
 	if err != nil {
 		return err
 	}

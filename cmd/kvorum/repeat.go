@@ -11,17 +11,21 @@ import (
 )
 
 // howToRepeat returns advice for a write whose outcome is unknown: a command that repeats the write
-// with the same idempotency key. The write is then executed at most once, and the command reports
-// the result of that execution. howToRepeat returns "" for all other errors.
+// with the same write id or idempotency key. The write is then executed at most once, and the
+// command reports the result of that execution. howToRepeat returns "" for all other errors.
 func howToRepeat(err error, line commandLine) string {
 	var failure *client.Error
-	if !errors.As(err, &failure) || failure.Outcome != wire.Unknown || failure.IdempotencyKey == "" {
+	if !errors.As(err, &failure) || failure.Outcome != wire.Unknown {
 		return ""
 	}
-	flags := slices.DeleteFunc(slices.Clone(line.flags), func(flag string) bool {
-		return strings.HasPrefix(flag, "--idempotency-key=")
-	})
-	line.flags = append(flags, "--idempotency-key="+failure.IdempotencyKey)
+	name, value, within := "--write-id=", failure.WriteID.String(), "a minute"
+	if failure.IdempotencyKey != "" {
+		name, value, within = "--idempotency-key=", failure.IdempotencyKey, "ten minutes"
+	} else if failure.WriteID.IsZero() {
+		return ""
+	}
+	isGiven := func(flag string) bool { return strings.HasPrefix(flag, name) }
+	line.flags = append(slices.DeleteFunc(slices.Clone(line.flags), isGiven), name+value)
 	same := ""
 	if line.takesInput() {
 		same = ", with the same value on standard input"
@@ -29,8 +33,8 @@ func howToRepeat(err error, line commandLine) string {
 		same = ", with the same arguments in place of ..."
 	}
 	return fmt.Sprintf(
-		"To learn the outcome, and to have it done if it was not, repeat it within two minutes%s:\n  %s\n",
-		same, commandText(line.inWrittenOrder()))
+		"To learn the outcome, and to have it done if it was not, repeat it within %s%s:\n  %s\n",
+		within, same, commandText(line.inWrittenOrder()))
 }
 
 // inWrittenOrder returns the arguments in the order in which people write them.

@@ -149,7 +149,7 @@ func TestHelpOfEachCommand(t *testing.T) {
 		"put --help":            {"--if-absent", "KVORUM_ENDPOINT", "Connection:"},
 		"watch --help":          {`--prefix=""`},
 		"serve --help":          {"--heartbeat-timeout", "Raft:", "--memory-quota", "KVORUM_LOG_LEVEL"},
-		"import --help":         {"--progress", "--[no-]idempotency-keys", "all.progress"},
+		"import --help":         {"--progress", "all.progress"},
 	} {
 		stdout, stderr, code := kvorum(t, "", strings.Fields(args)...)
 		if code != exitOK || stderr != "" {

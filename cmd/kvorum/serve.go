@@ -66,7 +66,7 @@ func (c newCluster) validate() (node.SlotFunction, error) {
 type limits struct {
 	MaxValueBytes    byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB."`
 	MemoryQuota      byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for data; puts get 507 beyond it. Default: a fraction of RAM."`
-	IdempotencyBytes byteSize      `hidden:"" placeholder:"SIZE" help:"Memory for idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 64MiB, depending on the available memory."`
+	IdempotencyBytes byteSize      `hidden:"" placeholder:"SIZE" help:"Memory for write ids and idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 128MiB, depending on the available memory."`
 	RequestTimeout   time.Duration `default:"10s" group:"timing" help:"Time for one request."`
 	MaxRequests      int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429."`
 	MaxRequestBytes  byteSize      `hidden:"" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`

@@ -12,9 +12,9 @@ import (
 )
 
 type txnCmd struct {
-	File           string `arg:"" optional:"" help:"File with the transaction as JSON; - or nothing: standard input."`
-	IdempotencyKey string `placeholder:"KEY" help:"Make repetitions harmless: the transaction runs at most once under this idempotency key."`
-	connection     `embed:""`
+	File       string `arg:"" optional:"" help:"File with the transaction as JSON; - or nothing: standard input."`
+	repeating  `embed:""`
+	connection `embed:""`
 }
 
 // Help is shown by 'kvorum txn --help'.
@@ -38,16 +38,12 @@ func (c *txnCmd) Run(p *program) error {
 	if err := json.Unmarshal(text, &transaction); err != nil {
 		return cli.Usagef("the transaction is not understood: %v (see kvorum txn --help)", err)
 	}
-	kv, err := c.open(exactlyOnce)
+	kv, err := c.open(nil)
 	if err != nil {
 		return err
 	}
 	defer kv.Close()
-	var options []client.Option
-	if c.IdempotencyKey != "" {
-		options = append(options, client.IdempotencyKey(c.IdempotencyKey))
-	}
-	reply, err := kv.Transact(p.ctx, transaction, options...)
+	reply, err := kv.Transact(p.ctx, transaction, c.options()...)
 	if err != nil {
 		return err
 	}

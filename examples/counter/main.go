@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
-// visit counts one visit. Many processes may call it at the same time. With AutoIdempotency, the
-// client retries an increment whose reply was lost, and the visit is still counted only once.
+// visit counts one visit. Many processes may call it at the same time. The client retries an
+// increment whose reply was lost, and the visit is still counted only once.
 func visit(ctx context.Context, c *client.Client, page string, now time.Time) (today, all int64, err error) {
 	all, _, err = c.Increment(ctx, "visits:"+page, 1)
 	if err != nil {

@@ -82,7 +82,7 @@ func importRules() map[string]importRule {
 			[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "client/wire"}, none,
 		},
 		// the front end
-		"internal/auth": {[]string{"internal/access", "internal/kv", "client/wire"}, none},
+		"internal/auth": {[]string{"internal/access", "internal/kv", "store", "client/wire"}, none},
 		"internal/httpapi": {
 			[]string{
 				"internal/manager", "internal/archive", "internal/backup", "internal/access", "internal/auth",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/store"
 )
 
 // Caller identifies the sender of a request.
@@ -32,6 +33,9 @@ func callerOf(ctx context.Context) *Caller {
 	c, _ := ctx.Value(callerKey{}).(*Caller)
 	return c
 }
+
+// accountOf returns the account of the caller, who must have passed a check.
+func accountOf(ctx context.Context) store.Account { return store.AccountOf(callerOf(ctx).Name) }
 
 // Authenticate returns a context that carries the caller. Errors: CodeUnauthorized, or CodeNotReady
 // if this server cannot tell whether the token is valid.

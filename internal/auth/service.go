@@ -26,6 +26,7 @@ func (s *service) Transact(ctx context.Context, t *kv.Transaction) (kv.Transacti
 	if err := s.auth.checkTransaction(ctx, t); err != nil {
 		return kv.TransactionReply{}, err
 	}
+	t.Account = accountOf(ctx)
 	t.NoLocks = t.OnlyReads() && !s.auth.mayWriteAll(ctx, t.Keys())
 	return s.inner.Transact(ctx, t)
 }
@@ -81,6 +82,7 @@ func (s *service) Do(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	if err := s.auth.CheckRequest(ctx, req); err != nil {
 		return kv.Reply{}, err
 	}
+	req.Account = accountOf(ctx)
 	return s.inner.Do(ctx, req)
 }
 
@@ -91,7 +93,9 @@ func (s *service) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOpt
 	if err := s.auth.Check(ctx, Any); err != nil {
 		return nil, err
 	}
+	account := accountOf(ctx)
 	for i := range items {
+		items[i].Request.Account = account
 		if items[i].Err == nil {
 			items[i].Err = s.auth.CheckRequest(ctx, &items[i].Request)
 		}

@@ -14,7 +14,7 @@ import (
 
 func TestKeysStayUnderThePrefix(t *testing.T) {
 	ctx := t.Context()
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, AutoIdempotency: true})
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

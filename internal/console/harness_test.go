@@ -32,7 +32,7 @@ func startCluster(t *testing.T, config node.Config) *cluster {
 	first.Config.Join = []string{"127.0.0.1:1"} // or the console warns when others join
 	first.Start()
 	c.url, c.Config.Join = "http://"+first.APIAddress(), []string{first.PeerAddress()}
-	settings := client.Config{Endpoints: []string{c.url}, Timeout: time.Minute, AutoIdempotency: true}
+	settings := client.Config{Endpoints: []string{c.url}, Timeout: time.Minute}
 	for _, secret := range config.Security.Secrets {
 		settings.Token = secret.AdminToken()
 	}

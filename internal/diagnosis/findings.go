@@ -67,8 +67,8 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 		}
 	}
 	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table),
-		ofLeaderZone(status.Table), ofMemory(nodes), ofSmallDisks(nodes, plan), ofKeys(status), ofJoin(plan),
-		ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
+		ofLeaderZone(status.Table), ofMemory(nodes), ofShares(status), ofSmallDisks(nodes, plan), ofKeys(status),
+		ofJoin(plan), ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Finding) {

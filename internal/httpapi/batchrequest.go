@@ -20,9 +20,9 @@ import (
 // malformed line fails only its own item. Empty lines are skipped and not counted. The memory for
 // the returned items is charged to held.
 func readBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) ([]kv.BatchItem, error) {
-	if len(r.Header[wire.HeaderIdempotencyKey]) > 0 {
-		return nil, wire.Invalid("a batch takes no %s header: each line has its own idempotency_key",
-			wire.HeaderIdempotencyKey)
+	if hasRetryHeader(r.Header) {
+		return nil, wire.Invalid("a batch takes no %s or %s header: each line has its own idempotency_key or write_id",
+			wire.HeaderIdempotencyKey, wire.HeaderWriteID)
 	}
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
 		return nil, wire.Invalid(
@@ -100,7 +100,7 @@ func badLine(err error) error {
 
 func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
 	req := kv.Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, ExpiresAt: op.ExpiresAt, Step: op.By,
-		IdempotencyKey: op.IdempotencyKey, IdempotencyNumber: op.IdempotencyNumber, Consistency: wire.Linearizable}
+		Retry: kv.Retry{WriteID: op.WriteID, IdempotencyKey: op.IdempotencyKey}, Consistency: wire.Linearizable}
 	switch op.Op {
 	case "get":
 		req.Operation = kv.Get

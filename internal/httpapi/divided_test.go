@@ -21,15 +21,14 @@ const profiles = 200
 
 func profileKey(n int) string { return fmt.Sprintf("user:%d:profile", n) }
 
-// putProfiles writes all keys under one idempotency key, with the numbers of this round.
+// putProfiles writes all keys with one writer, and with the numbers of this round.
 func putProfiles(round int) (batch []wire.BatchOperation) {
 	for n := range profiles {
 		batch = append(batch, wire.BatchOperation{
-			Op:                "put",
-			Key:               []byte(profileKey(n)),
-			Value:             fmt.Append(nil, round),
-			IdempotencyKey:    "stream",
-			IdempotencyNumber: uint64(round*profiles + n + 1),
+			Op:      "put",
+			Key:     []byte(profileKey(n)),
+			Value:   fmt.Append(nil, round),
+			WriteID: wire.WriteID{Writer: 1, Number: uint64(round*profiles + n + 1)},
 		})
 	}
 	return batch
@@ -60,7 +59,7 @@ func storeLikeImport(ctx context.Context, writer *client.Client, left []wire.Bat
 		}
 		var again []wire.BatchOperation
 		for i, r := range results {
-			if r.Outcome != wire.Applied && r.Problem.Code != wire.CodeIdempotencyPassed {
+			if r.Outcome != wire.Applied && r.Problem.Code != wire.CodeWriteIDPassed {
 				again = append(again, left[i])
 			}
 		}
@@ -105,9 +104,6 @@ func TestKeysThatEndAlikeAreSpreadWhileClientsWrite(t *testing.T) {
 		}
 		if found, err := admin.Operation(t.Context(), "once"); err != nil || found.Status != first.status {
 			t.Errorf("the write is looked up as %+v, %v", found, err)
-		}
-		if found, err := admin.Operation(t.Context(), "stream"); err != nil || found.Number != (rounds+1)*profiles {
-			t.Errorf("the stream is looked up as %+v, %v", found, err)
 		}
 		c.wantAllProfiles(t)
 	})
@@ -196,10 +192,9 @@ func TestOldOwnerOfADividedSlotExecutesItsPartOfASequence(t *testing.T) {
 		var requests []*kv.Request
 		for n := range profiles {
 			requests = append(requests, &kv.Request{
-				Operation:         kv.Put,
-				Key:               []byte(profileKey(n)),
-				IdempotencyKey:    "other",
-				IdempotencyNumber: uint64(n + 1),
+				Operation: kv.Put,
+				Key:       []byte(profileKey(n)),
+				Retry:     kv.Retry{WriteID: wire.WriteID{Writer: 2, Number: uint64(n + 1)}},
 			})
 		}
 		parent := c.nodes()[0].Replicas().Get(0)

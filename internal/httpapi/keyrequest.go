@@ -54,7 +54,7 @@ func parseRequest(r *http.Request) (kv.Request, error) {
 	if req.Operation.Reads() {
 		return req, nil
 	}
-	req.IdempotencyKey, err = idempotencyKeyOf(r.Header)
+	req.Retry, err = retryOf(r.Header)
 	return req, err
 }
 
@@ -80,19 +80,27 @@ func keyOf(path string) ([]byte, error) {
 	return []byte(key), kv.CheckKey(len(key))
 }
 
-func idempotencyKeyOf(h http.Header) (string, error) {
-	given := h[wire.HeaderIdempotencyKey]
-	if len(given) == 0 {
-		return "", nil
+// hasRetryHeader reports whether a request has a write id or an idempotency key.
+func hasRetryHeader(h http.Header) bool {
+	return len(h[wire.HeaderWriteID])+len(h[wire.HeaderIdempotencyKey]) > 0
+}
+
+// retryOf parses the write id or the idempotency key of a request.
+func retryOf(h http.Header) (retry kv.Retry, err error) {
+	ids, keys := h[wire.HeaderWriteID], h[wire.HeaderIdempotencyKey]
+	switch {
+	case len(ids)+len(keys) > 1:
+		return retry, wire.Invalid("there is more than one %s or %s: send only one of these headers, once",
+			wire.HeaderIdempotencyKey, wire.HeaderWriteID)
+	case len(ids) == 1:
+		retry.WriteID, err = wire.ParseWriteID(ids[0])
+	case len(keys) == 1:
+		retry.IdempotencyKey, err = wire.ParseIdempotencyKey(keys[0])
 	}
-	if len(given) > 1 {
-		return "", wire.Invalid("there is more than one Idempotency-Key: send one")
-	}
-	key, err := wire.ParseIdempotencyKey(given[0])
 	if err != nil {
-		return "", wire.Invalid("%v", err)
+		return retry, wire.Invalid("%v", err)
 	}
-	return key, nil
+	return retry, nil
 }
 
 func parseKeyQuery(raw string, req *kv.Request) error {

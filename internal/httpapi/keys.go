@@ -126,7 +126,7 @@ func (l *resultLines) next(i int, req *kv.Request, results kv.Results) (line wir
 	if line.Problem == nil {
 		return line, ""
 	}
-	if req.IdempotencyKey != "" && !req.Operation.Reads() && line.Problem.Code.IsTemporary() {
+	if req.IsRepeatable() && !req.Operation.Reads() && line.Problem.Code.IsTemporary() {
 		line.Outcome, line.Problem.Outcome = wire.Unknown, wire.Unknown // see problemFor
 	}
 	return line, line.Problem.Code

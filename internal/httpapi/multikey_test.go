@@ -194,28 +194,27 @@ func TestBatchAnswersEachOperation(t *testing.T) {
 	}
 }
 
-// TestSequencedWritesRunOnce: writes with sequence numbers under one idempotency key run once,
+// TestSequencedWritesRunOnce: writes of one batch that have the same writer run once,
 // however often they are sent.
 func TestSequencedWritesRunOnce(t *testing.T) {
 	c := sharedCluster(t)
 	stream := func(from, to int) (ops []wire.BatchOperation) {
 		for n := from; n <= to; n++ {
 			ops = append(ops, wire.BatchOperation{
-				Op:                "put",
-				Key:               fmt.Appendf(nil, "stream/%d/%c", n, 'a'+n%3),
-				Value:             fmt.Appendf(nil, "%d", n),
-				IdempotencyKey:    "stream",
-				IdempotencyNumber: uint64(n),
+				Op:      "put",
+				Key:     fmt.Appendf(nil, "stream/%d/%c", n, 'a'+n%3),
+				Value:   fmt.Appendf(nil, "%d", n),
+				WriteID: wire.WriteID{Writer: 1, Number: uint64(n)},
 			})
 		}
 		return ops
 	}
-	// send expects the writes up to done to be known. The last of them in a slot may be answered
+	// send expects the writes up to done to be known. The last of them in a shard may be answered
 	// with its first reply.
 	send := func(base string, from, to, done int) {
 		t.Helper()
 		for i, r := range c.batch(t, base, stream(from, to)) {
-			known := r.Problem != nil && r.Problem.Code == wire.CodeIdempotencyPassed && r.Outcome == wire.Unknown
+			known := r.Problem != nil && r.Problem.Code == wire.CodeWriteIDPassed && r.Outcome == wire.Unknown
 			n := from + i
 			if (r.Outcome != wire.Applied && (n > done || !known)) || (r.Outcome == wire.Applied && n <= done-3) {
 				t.Errorf("%d to %d: write %d: %+v %+v", from, to, n, r, r.Problem)
@@ -225,11 +224,6 @@ func TestSequencedWritesRunOnce(t *testing.T) {
 	send(c.front(), 1, 6, 0)
 	send(c.bases()[0], 1, 9, 6)
 	send(c.front(), 4, 12, 9)
-	r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/stream?slot=97"})
-	wantStatus(t, r, 200, wire.Applied)
-	if !bytes.Contains(r.body, []byte(`"idempotency_number":12`)) {
-		t.Errorf("the last one in slot a: %s", r.body)
-	}
 }
 
 // TestBatchKeepsTheOrderOfEachKey: operations on one key take effect in order, whatever operations

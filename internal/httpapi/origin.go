@@ -39,7 +39,7 @@ func newOriginRule(names []string) (originRule, error) {
 // crossOriginHeaders are the request headers that pages of allowed origins may send. headerConsole
 // must not be among them, because it authorizes writes with the console's cookie.
 const crossOriginHeaders = "Authorization, Cache-Control, Content-Type, If-Match, If-None-Match, Last-Event-ID, " +
-	wire.HeaderIdempotencyKey + ", " + wire.HeaderRequestID + ", " + wire.HeaderCluster
+	wire.HeaderIdempotencyKey + ", " + wire.HeaderWriteID + ", " + wire.HeaderRequestID + ", " + wire.HeaderCluster
 
 // shareReply lets a page of an allowed origin read the reply (WHATWG, Fetch, "CORS protocol"). It
 // does not allow credentials such as cookies, so the page needs a token of its own.

@@ -75,10 +75,9 @@ func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 		base := runRefusingShards(t, wire.CodeMemoryQuota)
 		for _, endpoint := range []string{base, "http://127.0.0.1:1"} { // nobody listens at the second
 			kv, err := client.New(client.Config{
-				Endpoints:       []string{endpoint},
-				Dial:            fakeNetwork.Dial,
-				AutoIdempotency: true,
-				Retry:           client.RetryPolicy{MaxAttempts: 2},
+				Endpoints: []string{endpoint},
+				Dial:      fakeNetwork.Dial,
+				Retry:     client.RetryPolicy{MaxAttempts: 2},
 			})
 			if err != nil {
 				t.Fatal(err)

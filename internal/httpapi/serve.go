@@ -143,12 +143,12 @@ func (s *Server) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 	s.fail(w, req, "none", wire.Errorf(wire.CodeNoSuchPath, "there is nothing at this path; %s", hint), start)
 }
 
-// problemFor returns the body of the reply to a failed request. For a write with an idempotency
-// key, a temporary error gets the outcome "unknown", because the outcome covers all attempts with
-// that idempotency key and an earlier attempt may have been applied.
+// problemFor returns the body of the reply to a failed request. For a write with a write id or
+// an idempotency key, a temporary error gets the outcome "unknown", because the outcome covers all
+// attempts of that write, and an earlier attempt may have been applied.
 func problemFor(req *http.Request, failed *wire.Error) *wire.Problem {
 	problem := failed.Problem()
-	if !reads(req) && len(req.Header[wire.HeaderIdempotencyKey]) > 0 && problem.Code.IsTemporary() {
+	if !reads(req) && hasRetryHeader(req.Header) && problem.Code.IsTemporary() {
 		problem.Outcome = wire.Unknown
 	}
 	return problem

@@ -23,7 +23,7 @@ func readTransaction(
 			"a transaction takes no If-Match and no If-None-Match: put conditions into compare in its body")
 	}
 	var err error
-	if t.IdempotencyKey, err = idempotencyKeyOf(r.Header); err != nil {
+	if t.Retry, err = retryOf(r.Header); err != nil {
 		return t, err
 	}
 	body, err := httpio.ReadBody(w, r, wire.MaxTransactionBytes, held)
@@ -77,9 +77,9 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 			if err != nil {
 				return err
 			}
-			if req.Operation == kv.Restore || req.Condition != store.Always || req.IdempotencyKey != "" {
-				return wire.Invalid("an operation of a transaction takes no condition and no idempotency_key: " +
-					"use compare, and the header Idempotency-Key")
+			if req.Operation == kv.Restore || req.Condition != store.Always || req.IsRepeatable() {
+				return wire.Invalid("an operation of a transaction takes no condition, idempotency_key or write_id: " +
+					"use compare, and the header Idempotency-Key or Kvorum-Write-Id")
 			}
 			if seen[string(op.Key)] {
 				return wire.Invalid("key %s is in one list twice: each key can have one operation",

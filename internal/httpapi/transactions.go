@@ -83,9 +83,9 @@ func (h transactionHandlers) deletePrefix(w http.ResponseWriter, req *http.Reque
 	case len(prefix) > wire.MaxKeyBytes:
 		return wire.Errorf(wire.CodeKeyTooLong, "the prefix has %d bytes: keys have at most %d",
 			len(prefix), wire.MaxKeyBytes)
-	case len(req.Header[wire.HeaderIdempotencyKey])+len(req.Header["If-Match"])+len(req.Header["If-None-Match"]) > 0:
-		return wire.Invalid("a delete by prefix takes no condition and no %s: it can be repeated",
-			wire.HeaderIdempotencyKey)
+	case hasRetryHeader(req.Header), len(req.Header["If-Match"])+len(req.Header["If-None-Match"]) > 0:
+		return wire.Invalid("a delete by prefix takes no condition, no %s and no %s: it can be repeated",
+			wire.HeaderIdempotencyKey, wire.HeaderWriteID)
 	}
 	deleted, err := h.service.DeletePrefix(req.Context(), []byte(prefix))
 	if err != nil && deleted == 0 {
@@ -153,7 +153,6 @@ func operationBody(key string, row *kv.OperationRecord) wire.IdempotencyResult {
 		Revision:       uint64(row.Result.Revision),
 		Shard:          row.Receipt.Shard,
 		Slot:           uint8(row.Slot),
-		Number:         row.Number,
 		Time:           time.UnixMilli(int64(row.Time)).UTC(),
 	}
 }

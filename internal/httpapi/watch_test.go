@@ -197,7 +197,7 @@ func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
 			}
 		})
 	}
-	writer, err := client.New(client.Config{Endpoints: c.bases(), AutoIdempotency: true})
+	writer, err := client.New(client.Config{Endpoints: c.bases()})
 	if err != nil {
 		t.Fatal(err)
 	}

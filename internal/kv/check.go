@@ -27,8 +27,8 @@ func (r *Request) Check(maxValue int64) error {
 		field = "condition"
 	case !r.hasValidExpiry():
 		field = "expiry"
-	case !r.hasValidIdempotency():
-		field = "idempotency key"
+	case !r.Retry.isValid(), r.IsRepeatable() && r.Operation == Restore:
+		field = "write id or idempotency key"
 	case r.Operation.Reads() && !r.hasValidConsistency():
 		field = "consistency"
 	default:
@@ -58,14 +58,6 @@ func (r *Request) hasValidExpiry() bool {
 		return r.TTL == 0 && wire.CheckDeadline(r.ExpiresAt) == nil
 	}
 	return r.TTL == 0 || (r.TTL >= wire.MinTTL && r.TTL <= wire.MaxTTL)
-}
-
-func (r *Request) hasValidIdempotency() bool {
-	if r.IdempotencyKey == "" {
-		return r.IdempotencyNumber == 0
-	}
-	return r.Operation != Restore &&
-		r.IdempotencyNumber <= wire.MaxIdempotencyNumber && wire.CheckIdempotencyKey(r.IdempotencyKey) == nil
 }
 
 func (r *Request) hasValidConsistency() bool {

@@ -147,10 +147,14 @@ func statusOf(code store.Code) (Status, wire.Code) {
 		problem = wire.CodeIdempotencyMismatch
 	case store.IdempotencyFull:
 		problem = wire.CodeIdempotencyFull
-	case store.IdempotencyPassed:
-		problem = wire.CodeIdempotencyPassed
-	case store.IdempotencyGap:
-		problem = wire.CodeIdempotencyGap
+	case store.WriteIDReused:
+		problem = wire.CodeWriteIDReused
+	case store.WriteIDPassed:
+		problem = wire.CodeWriteIDPassed
+	case store.WriteIDGap:
+		problem = wire.CodeWriteIDGap
+	case store.WritersFull:
+		problem = wire.CodeTooManyWriters
 	case store.IdentityMismatch, store.RestoreConflict, store.SplitRefused, store.NodeRemoved, store.TokenExists,
 		store.TooManyTokens:
 		problem = wire.CodeConflict
@@ -183,13 +187,18 @@ func writeDetail(req *Request, result store.Result) string {
 		return "this Idempotency-Key was used for another request to the same slot: use a new idempotency key for " +
 			"each new request"
 	case store.IdempotencyFull:
-		return "too many writes under an Idempotency-Key in the last minutes: wait, number the writes of a batch " +
-			"(idempotency_number), or write without an idempotency key"
-	case store.IdempotencyPassed:
-		return "a write with a higher number was executed under this idempotency key: " +
-			"if the writes were sent in order, this write was executed before it"
-	case store.IdempotencyGap:
-		return "the previous write under this idempotency key was not executed: send both writes again, in order"
+		return "the users of this token have used up their share of the shard's memory for idempotency keys: " +
+			"wait until older keys expire, or use write ids, as the client libraries do by default"
+	case store.WriteIDReused:
+		return "this writer has used the same number for another request: send the write again with a new writer"
+	case store.WriteIDPassed:
+		return "a write of this writer with a higher number was executed, so the result of this write is not kept: " +
+			"read the key"
+	case store.WriteIDGap:
+		return "the previous write of this writer in the batch was not executed: send both writes again, in order"
+	case store.WritersFull:
+		return "the users of this token have used up their share of the shard's memory for writers: wait until " +
+			"unused writers expire, and let each process keep one client instead of creating one for each write"
 	case store.RestoreConflict:
 		return "other data was written to this part of the cluster after the restore began: " +
 			"restore into a new cluster, and let nobody write to it meanwhile"

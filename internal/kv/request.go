@@ -50,8 +50,7 @@ type Request struct {
 	// BaseRevision identifies the restore to which a Restore request belongs: see store.Command.
 	BaseRevision store.Revision
 
-	IdempotencyKey    string // writes; "" = none
-	IdempotencyNumber uint64 // sequence number among writes that share an idempotency key; 0 = none
+	Retry // writes
 
 	Consistency    wire.Consistency // reads
 	MaxStale       time.Duration    // with Bounded, > 0
@@ -82,8 +81,9 @@ func (r *Request) Command() store.Command {
 		Condition:      r.Condition,
 		Revision:       r.Revision,
 		BaseRevision:   r.BaseRevision,
+		WriteID:        r.WriteID,
 		IdempotencyKey: r.IdempotencyKey,
-		Number:         r.IdempotencyNumber,
+		Account:        r.Account,
 		Deadline:       wire.DeadlineMilliseconds(r.ExpiresAt),
 		Bounds:         r.Bounds,
 	}

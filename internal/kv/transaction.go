@@ -12,8 +12,8 @@ type Transaction struct {
 	Compare    []store.Comparison
 	Then, Else []Request
 
-	IdempotencyKey string
-	Hash           []byte // hash of the request body, used to recognize a repetition
+	Retry
+	Hash []byte // hash of the request body, used to recognize a repetition
 
 	// NoLocks says that the caller may not make writes of these keys wait. It requires OnlyReads.
 	NoLocks bool
@@ -57,9 +57,11 @@ func (t *Transaction) Keys() (keys [][]byte) {
 
 // TransactionReply is the result of a transaction that was executed.
 type TransactionReply struct {
-	Succeeded bool    // all comparisons held, so Then was executed, and not Else
-	Replayed  bool    // it was executed before under its idempotency key; there are no results
-	Results   []Reply // of the operations that were executed, without receipts
+	Succeeded bool // all comparisons held, so Then was executed, and not Else
+	Replayed  bool // it was executed before under its write id or idempotency key
+	// Results are those of the operations that were executed, without receipts. See
+	// wire.TransactionReply for what a repetition returns.
+	Results []Reply
 }
 
 // LockPolicy says what store.CommandPrepare and store.CommandCommit do if other transactions hold
@@ -118,6 +120,22 @@ func Refusal(result store.Result) *wire.Error {
 			"try again after a short random pause"
 	}
 	return wire.Errorf(code, "%s", detail)
+}
+
+// KeptReply is the reply to one operation of a transaction that an earlier attempt has executed.
+func KeptReply(req *Request, kept store.KeptResult) Reply {
+	switch {
+	case req.Operation != Get:
+		return WriteReply(req, store.Result{Code: kept.Code, Revision: kept.Revision, Number: kept.Number})
+	case kept.Code == store.NotFound:
+		return ReadReply(req, store.Row{}, false, wire.Receipt{})
+	}
+	return Reply{
+		Outcome:  wire.Applied,
+		Code:     wire.CodeValueNotKept,
+		Detail:   "the key was present when an earlier attempt executed the transaction: read the key again",
+		Revision: kept.Revision,
+	}
 }
 
 // OperationReply is the reply to one operation of a transaction that was executed.

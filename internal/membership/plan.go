@@ -25,7 +25,7 @@ type Node struct {
 type Settings struct {
 	ShardCount   uint32 `json:"shard_count"` // at creation
 	SlotFunction string `json:"slot_function"`
-	// IdempotencyBytes is the memory per shard for the results stored under idempotency keys.
+	// IdempotencyBytes is the memory per shard for write ids and idempotency keys.
 	IdempotencyBytes uint64 `json:"idempotency_bytes"`
 	Replicas         uint32 `json:"replicas,omitempty"` // voters of each shard; 0: the default
 }

@@ -55,8 +55,8 @@ type Config struct {
 
 	MaxValueBytes int64
 	MemoryQuota   uint64 // bytes of memory for data; 0 means the value from PlanMemory
-	// IdempotencyBytes is the memory for idempotency keys, in addition to MemoryQuota. It is fixed
-	// when the cluster is created. 0 means the value from PlanMemory.
+	// IdempotencyBytes is the memory for write ids and idempotency keys, in addition to
+	// MemoryQuota. It is fixed when the cluster is created. 0 means the value from PlanMemory.
 	IdempotencyBytes uint64
 	RequestTimeout   time.Duration
 	MaxRequests      int64          // maximum number of API requests in flight

@@ -29,9 +29,8 @@ func TestDevWithoutTuningTakesWrites(t *testing.T) {
 		}
 		defer d.Close(context.Background())
 		kv, err := client.New(client.Config{
-			Endpoints:       []string{"http://127.0.0.1:8080"},
-			Dial:            on.Dial,
-			AutoIdempotency: true,
+			Endpoints: []string{"http://127.0.0.1:8080"},
+			Dial:      on.Dial,
 		})
 		if err != nil {
 			t.Fatal(err)

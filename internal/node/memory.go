@@ -34,8 +34,9 @@ func AvailableMemory() uint64 {
 // how the parts add up.
 type MemoryPlan struct {
 	Available uint64
-	// Rows is for data and idempotency keys; see Config.withMemory. The plan leaves the same amount
-	// free again, because a snapshot is restored while the old data is still in memory.
+	// Rows is for data and for the results of writes that may be repeated; see Config.withMemory.
+	// The plan leaves the same amount free again, because a snapshot is restored while the old data
+	// is still in memory.
 	Rows        uint64
 	Requests    uint64 // memory held for clients; the default of --max-request-bytes
 	Replication uint64 // log entries in transit: the queue, the messages, and their copies
@@ -47,7 +48,9 @@ const (
 	programMemory  = 32 << 20 // the program itself, its threads and tables
 	maxRequestPart = 1 << 30  // upper limit of Requests and Replication; more would not make a node faster
 
-	maxIdempotencyBytes = 64 << 20 // upper limit of the default; enough to retain about a million idempotency keys
+	// maxIdempotencyBytes is the upper limit of the default. With three shards it lets one token
+	// have more than 100,000 writers in each shard.
+	maxIdempotencyBytes = 128 << 20
 )
 
 // PlanMemory divides what is available.
@@ -64,7 +67,7 @@ func PlanMemory(available uint64) MemoryPlan {
 }
 
 // withMemory fills in the memory limits that are 0, for a node that is one of the given number of
-// nodes in the process. The node's part of p.Rows is divided between idempotency keys and the quota
+// nodes in the process. The node's part of p.Rows is divided between IdempotencyBytes and the quota
 // for data. A configured IdempotencyBytes is lowered to half of that part if it is larger.
 func (c Config) withMemory(p MemoryPlan, nodes uint64) Config {
 	rows := p.Rows / nodes

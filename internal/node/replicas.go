@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/replica/rpc"
+	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -23,6 +24,7 @@ import (
 type replicaHost struct {
 	cfg       *Config
 	replicas  *replica.Set
+	directory *shardrouter.Directory
 	peerAPI   *rpc.Server
 	member    *membership.Member
 	self      *advertiser
@@ -198,6 +200,7 @@ func (h *replicaHost) openReplica(config controller.Config) error {
 	r := replica.New(c, replica.Options{
 		Budget: cfg.Budget, Version: cfg.Version, APIAddress: h.self.node().APIAddress,
 		Late: h.hasJoined.Load(), ClusterID: plan.ID,
+		Tokens: func() []wire.Token { return h.directory.Routing().Table.Tokens },
 	})
 	h.peerAPI.Add(r.Target())
 	h.replicas.Add(r)

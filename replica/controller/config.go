@@ -29,8 +29,9 @@ type Config struct {
 	ID           string
 	ShardCount   uint32
 	SlotFunction store.SlotFunction
-	// IdempotencyBytes limits the memory for the shard's idempotency rows. Only the value in the
-	// shard's first Init command has an effect.
+	// IdempotencyBytes limits the memory for the results of writes that may be repeated. Write ids
+	// and idempotency keys get half of it each. Only the value in the shard's first Init command
+	// has an effect.
 	IdempotencyBytes uint64
 	MaxValueBytes    int64         // added to the size limit for Raft messages from other members
 	Members          []wire.Member // initial members of this shard, this node included

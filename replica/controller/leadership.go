@@ -69,7 +69,8 @@ func (l *leadership) startTerm(r *raft.Raft) {
 			Shard:            l.cfg.Shard,
 			ShardCount:       l.cfg.ShardCount,
 			SlotFunction:     l.cfg.SlotFunction,
-			IdempotencyBytes: l.cfg.IdempotencyBytes,
+			WriterBytes:      l.cfg.IdempotencyBytes / 2,
+			IdempotencyBytes: l.cfg.IdempotencyBytes / 2,
 		}})
 		// in the same entry as Init, so that the table never exists without its settings
 		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil {

@@ -92,6 +92,9 @@ func (c *Controller) addGauges() {
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "data"}, func() float64 {
 		return float64(c.View().DataBytes())
 	})
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "writers"}, func() float64 {
+		return float64(c.View().WriterBytes())
+	})
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "idempotency"}, func() float64 {
 		return float64(c.View().IdempotencyBytes())
 	})

@@ -3,8 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"sync/atomic"
-	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -25,7 +23,7 @@ func (c *Controller) Propose(ctx context.Context, command store.Command) (kv.App
 		defer c.membership.changing.Unlock()
 	}
 	spansShards := command.SpansShards()
-	mayBeRepeated := spansShards && command.IdempotencyKey != "" && c.View().Remembers(&command)
+	mayBeRepeated := spansShards && c.View().IsRepetition(&command)
 	// only the leader refuses early, because a follower's view may be out of date
 	if spansShards && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() {
 		return c.applied(store.Result{Code: store.Locked}, 0, 0), nil
@@ -78,39 +76,22 @@ func (c *Controller) IsNoOp(command *store.Command) bool {
 
 // dryRun reports whether the command would change nothing in view, and returns the result that the
 // command would have. It extends store.View.DryRun by one case: it refuses a write with a new
-// idempotency key if the slot had no space for idempotency rows within the last second. The view
-// cannot decide that case, because the state machine frees such space as time passes, and learns
-// the time only from log entries.
+// writer or idempotency key if its account had no space for such a write within the last second.
+// The view cannot decide that case, because the state machine frees such space as time passes, and
+// learns the time only from log entries.
 func (c *Controller) dryRun(view *store.View, command *store.Command) (result store.Result, isNoOp bool) {
 	result, isNoOp = view.DryRun(command)
 	if isNoOp && view.ShowsDueRow(WallClock(), command.Key) {
 		return store.Result{}, false // the row is past its deadline, and the command's log entry would remove it first
 	}
-	if isNoOp || command.IdempotencyKey == "" {
+	if isNoOp || !command.IsRepeatable() {
 		return result, isNoOp
 	}
-	slot := store.SlotOf(command.Key)
-	if !c.proposer.idempotencyFull.isRecent(slot, command.Quota(), time.Since(c.started)) || view.Remembers(command) {
+	short := shortageOf(command)
+	if !c.proposer.shortages.isCurrent(short) || view.Remembers(command) {
 		return store.Result{}, false
 	}
-	return store.Result{Code: store.IdempotencyFull, Slot: slot, Epoch: view.Epoch()}, true
-}
-
-// idempotencyFull records, for each slot and each store.Quota, when the state machine last had no
-// space for an idempotency row. Times are in nanoseconds since env.started; 0 means never.
-type idempotencyFull [store.SlotCount][store.Quotas]atomic.Int64
-
-// idempotencyFullFor is how long a record in idempotencyFull is trusted. After that, writes go to
-// the log again to find out whether there is space.
-const idempotencyFullFor = time.Second
-
-func (n *idempotencyFull) of(slot store.Slot, quota store.Quota) *atomic.Int64 {
-	return &n[slot][quota]
-}
-
-func (n *idempotencyFull) isRecent(slot store.Slot, quota store.Quota, now time.Duration) bool {
-	at := n.of(slot, quota).Load()
-	return at != 0 && now-time.Duration(at) < idempotencyFullFor
+	return store.Result{Code: short.code, Slot: store.SlotOf(command.Key), Epoch: view.Epoch()}, true
 }
 
 // notDecided converts the error of the read that should have confirmed a write as a no-op. The

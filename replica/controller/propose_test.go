@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 )
@@ -95,35 +96,34 @@ func TestOnlyTheLeaderSaysThatKeysAreLocked(t *testing.T) {
 	})
 }
 
-// TestRefusedIdempotencyKeysAreRarelyLogged: once there is no space for idempotency rows, one write
-// a second finds out if there is some again. Writes of other kinds have their own space, and go on.
-func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
+// Once an account has no space for new rows, one write a second finds out if there is space again.
+// Writes of the other kind and of other accounts go on.
+func TestWritesWithoutSpaceAreRarelyLogged(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.IdempotencyBytes = 64 * store.IdempotencyRowBytes })
+		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.IdempotencyBytes = 64 * store.WriterRowBytes })
 		c := s.nodes[s.leader()]
-		single := func(n int) store.Command {
+		withKey := func(n int) store.Command {
 			command := put("k", "v")
-			command.IdempotencyKey = fmt.Sprint("single", n)
+			command.IdempotencyKey = fmt.Sprint("key", n)
 			return command
 		}
-		batched := func(n int) store.Command {
+		withID := func(n int) store.Command {
 			command := put("k", "v")
-			command.IdempotencyKey, command.Batched = fmt.Sprint("batched", n), true
+			command.WriteID = wire.WriteID{Writer: uint64(n + 10), Number: 1}
 			return command
 		}
-		sequenced := func(n int) store.Command {
-			command := put("k", "v")
-			command.IdempotencyKey, command.Batched, command.Number = fmt.Sprint("sequenced", n), true, 1
+		ofOtherAccount := func(command store.Command) store.Command {
+			command.Account = 1
 			return command
 		}
 		for _, kind := range []struct {
 			name    string
 			command func(n int) store.Command
+			refusal store.Code
 			others  []store.Command
 		}{
-			{"sequenced", sequenced, []store.Command{batched(-1), single(-1)}},
-			{"batched", batched, []store.Command{single(-2)}},
-			{"single", single, nil},
+			{"write id", withID, store.WritersFull, []store.Command{withKey(-1), ofOtherAccount(withID(-1))}},
+			{"idempotency key", withKey, store.IdempotencyFull, []store.Command{ofOtherAccount(withKey(-2))}},
 		} {
 			t.Log("writes of the kind", kind.name)
 			write := func(command store.Command) store.Code {
@@ -132,16 +132,16 @@ func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 				return applied.Result.Code
 			}
 			rows := 0
-			for write(kind.command(rows)) != store.IdempotencyFull {
+			for write(kind.command(rows)) != kind.refusal {
 				rows++
 			}
 			began, before := time.Now(), c.raft().LastIndex()
 			for n := range 1000 {
-				if code := write(kind.command(rows + n)); code != store.IdempotencyFull {
+				if code := write(kind.command(rows + n)); code != kind.refusal {
 					t.Fatalf("write %d: %v", n, code)
 				}
 			}
-			if entries := c.raft().LastIndex() - before; entries > uint64(time.Since(began)/idempotencyFullFor)+1 {
+			if entries := c.raft().LastIndex() - before; entries > uint64(time.Since(began)/shortageTrustedFor)+1 {
 				t.Errorf("%d entries for 1000 refused writes", entries)
 			}
 			if code := write(kind.command(0)); code != store.Created && code != store.Replaced {

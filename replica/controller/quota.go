@@ -48,9 +48,9 @@ func addsRow(command *store.Command) bool {
 }
 
 // keepsSize reports whether a write needs no additional memory, because it only renews an expiry or
-// repeats an earlier write with the same idempotency key. Such writes must pass even if the quota
-// is used up. Otherwise clients could not renew their locks and leases, and a write that was
-// applied could be reported as not applied.
+// repeats an earlier write. Such writes must pass even if the quota is used up. Otherwise clients
+// could not renew their locks and leases, and a write that was applied could be reported as not
+// applied.
 func keepsSize(view *store.View, command *store.Command) bool {
 	if command.Kind == store.CommandSetExpiry {
 		if row, present := view.Get(command.Key); !present || row.Expires > 0 || row.Deadline > 0 {

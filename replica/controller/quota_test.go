@@ -194,7 +194,7 @@ func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
 		c := s.nodes[0]
 		lock, sequenced := put("lock", "v"), put("sequenced", "v")
 		lock.TTL, lock.IdempotencyKey = 60_000, "lock"
-		sequenced.IdempotencyKey, sequenced.Number = "sequenced", 1
+		sequenced.WriteID = wire.WriteID{Writer: 1, Number: 1}
 		transaction := store.Command{
 			Kind:           store.CommandTransact,
 			Key:            []byte("t"),
@@ -213,7 +213,7 @@ func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
 		if err != nil {
 			t.Errorf("the renewal: %v", err)
 		}
-		sequenced.Number++
+		sequenced.WriteID.Number++
 		for _, command := range []store.Command{
 			sequenced,
 			{Kind: store.CommandSetExpiry, Key: []byte("plain"), TTL: 60_000},

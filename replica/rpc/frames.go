@@ -32,7 +32,10 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 	c.deadline(&r.ExpiresAt)
 	number(c, &r.Step)
 	text(c, &r.IdempotencyKey)
-	number(c, &r.IdempotencyNumber)
+	number(c, &r.WriteID.Writer)
+	number(c, &r.WriteID.Number)
+	number(c, &r.WriteID.Nonce)
+	number(c, &r.Account)
 	c.bounds(&r.Bounds)
 }
 

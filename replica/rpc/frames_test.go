@@ -55,7 +55,7 @@ func TestRequestsSurviveARoundTrip(t *testing.T) {
 		}
 		unused := "Consistency MaxStale AttemptTimeout ReadConditions"
 		if want.Operation.Reads() {
-			unused = "Condition Revision BaseRevision TTL ExpiresAt Step Bounds IdempotencyKey IdempotencyNumber"
+			unused = "Condition Revision BaseRevision TTL ExpiresAt Step Bounds Retry"
 		}
 		fill(t, reflect.ValueOf(&want).Elem(), strings.Fields("Operation "+unused)...)
 		content, _, _ := cutFrame(append(appendRequest(nil, 300, &want), want.Value...))

@@ -88,7 +88,7 @@ func (c replicaClient) openFrames(ctx context.Context, k call) (io.ReadCloser, e
 
 // requestOverhead is a generous estimate of the bytes in a request's frame other than its key, its
 // idempotency key and its value.
-const requestOverhead = 64
+const requestOverhead = 96
 
 // encodedBytes is about how much memory encodeRequests takes.
 func encodedBytes(requests []*kv.Request) (n int) {

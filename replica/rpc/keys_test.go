@@ -112,14 +112,15 @@ func outcomeOf(reply kv.Reply, err error) wire.Outcome {
 }
 
 func (l *keyLink) put(ctx context.Context, key string) wire.Outcome {
-	return outcomeOf(l.Execute(ctx, &kv.Request{Operation: kv.Put, Key: []byte(key), IdempotencyKey: "i"}))
+	req := &kv.Request{Operation: kv.Put, Key: []byte(key), Retry: kv.Retry{IdempotencyKey: "i"}}
+	return outcomeOf(l.Execute(ctx, req))
 }
 
 func smallWrites() []*kv.Request {
 	key := []byte("k")
 	return []*kv.Request{
 		{Operation: kv.Put, Key: key, Value: key, TTL: time.Hour},
-		{Operation: kv.Put, Key: key, ExpiresAt: wire.DeadlineAt(5), IdempotencyKey: "i"},
+		{Operation: kv.Put, Key: key, ExpiresAt: wire.DeadlineAt(5), Retry: kv.Retry{IdempotencyKey: "i"}},
 		{Operation: kv.Increment, Key: key, Step: math.MinInt64},
 		{Operation: kv.SetExpiry, Key: key},
 		{Operation: kv.Restore, Key: key, Revision: 1, BaseRevision: 2},
@@ -147,7 +148,8 @@ func TestInvalidWritesDoNotReachTheReplica(t *testing.T) {
 			{}, {Key: make([]byte, wire.MaxKeyBytes+1)}, {Key: key, Operation: kv.Operations},
 			{Key: key, Condition: 200}, {Key: key, Condition: store.IfRevision}, {Key: key, Revision: 1},
 			{Key: key, Condition: 200, Value: make([]byte, maxStreamedBytes+1)},
-			{Key: key, IdempotencyKey: "\x00"}, {Key: key, IdempotencyNumber: 1}, {Key: key, TTL: -1},
+			{Key: key, Retry: kv.Retry{IdempotencyKey: "\x00"}},
+			{Key: key, Retry: kv.Retry{WriteID: wire.WriteID{Number: 1}}}, {Key: key, TTL: -1},
 			{Key: key, Operation: kv.Restore}, {Key: key, ExpiresAt: wire.DeadlineAt(1 << 50)},
 		} {
 			req.Operation = cmp.Or(req.Operation, kv.Put)

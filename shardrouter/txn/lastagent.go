@@ -20,15 +20,16 @@ func (t *transaction) commitLastAgent(
 ) (kv.TransactionReply, error) {
 	primary, others := participants[0], participants[1:]
 	t.lockAtOnce(ctx, others)
-	// With an idempotency key, this request may repeat a transaction that was already executed. If
-	// keys are locked, only a prepare at the primary shard can find that out, so a conflict must
-	// not end the attempt early.
-	mayBeRepeated := t.request.IdempotencyKey != ""
+	// With a write id or an idempotency key, this request may repeat a transaction that was already
+	// executed. If keys are locked, only a prepare at the primary shard can find that out, so a
+	// conflict must not end the attempt early.
+	mayBeRepeated := t.request.IsRepeatable()
 	if !mayBeRepeated &&
 		slices.ContainsFunc(others, func(p *participant) bool { return p.applied.Result.Code == store.Locked }) {
 		return t.decideAndFinish(ctx, participants, others)
 	}
 	if commit, isPossible := commitOf(primary, others, deadline); isPossible {
+		commit = t.withKnownResults(commit, others)
 		primary.applied, primary.err = t.steps.propose(ctx, primary.shard, t.command(store.CommandCommit, commit),
 			kv.FailAtLocks)
 		switch result := primary.applied.Result; {

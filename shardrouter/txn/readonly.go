@@ -16,7 +16,7 @@ func (t *transaction) readsWithoutLocks() bool {
 	if t.request.NoLocks {
 		return true
 	}
-	return t.request.OnlyReads() && t.request.IdempotencyKey == "" && !t.hadConflict
+	return t.request.OnlyReads() && !t.request.IsRepeatable() && !t.hadConflict
 }
 
 // readWithoutLocks makes one attempt at a transaction that only reads. It is a double collect: if

@@ -89,9 +89,9 @@ func (t *transaction) participants() (participants []*participant) {
 
 // command makes a command for any shard of this transaction. Its Key is the primary key.
 func (t *transaction) command(kind store.CommandKind, with store.Transaction) store.Command {
-	c := store.Command{Kind: kind, Key: t.keys[0], IdempotencyKey: t.request.IdempotencyKey, Transaction: &with}
-	if c.IdempotencyKey != "" {
-		c.Value = t.request.Hash
+	c := store.Command{Kind: kind, Key: t.keys[0], Transaction: &with}
+	if r := t.request; r.IsRepeatable() {
+		c.WriteID, c.IdempotencyKey, c.Account, c.Value = r.WriteID, r.IdempotencyKey, r.Account, r.Hash
 	}
 	return c
 }
@@ -103,16 +103,16 @@ func (t *transaction) inOneShard(ctx context.Context, in *participant) (kv.Trans
 	}
 	result := applied.Result
 	if result.Transaction == nil || !result.Code.Applied() {
-		return t.withoutResults(result)
+		return t.notExecuted(result)
 	}
 	return t.reply(result.Transaction), nil
 }
 
-// withoutResults returns the reply for an attempt that executed nothing, either because the
-// transaction was executed earlier under its idempotency key, or because it was refused.
-func (t *transaction) withoutResults(result store.Result) (kv.TransactionReply, error) {
+// notExecuted returns the reply for an attempt that executed nothing, either because the
+// transaction was executed by an earlier attempt, or because it was refused.
+func (t *transaction) notExecuted(result store.Result) (kv.TransactionReply, error) {
 	if result.Replayed && result.Code.Applied() {
-		return kv.TransactionReply{Succeeded: result.Code == store.ExecutedThen, Replayed: true}, nil
+		return t.replayed(result), nil
 	}
 	if done := result.Transaction; done != nil {
 		err := refusedOperation(t.whole.Then, done.Then)
@@ -124,6 +124,42 @@ func (t *transaction) withoutResults(result store.Result) (kv.TransactionReply, 
 		}
 	}
 	return kv.TransactionReply{}, kv.Refusal(result)
+}
+
+// replayed builds the reply for a transaction that an earlier attempt has executed.
+func (t *transaction) replayed(result store.Result) kv.TransactionReply {
+	reply := kv.TransactionReply{Succeeded: result.Code == store.ExecutedThen, Replayed: true}
+	requests := t.request.Else
+	if reply.Succeeded {
+		requests = t.request.Then
+	}
+	if result.Kept != nil && len(result.Kept.Results) == len(requests) {
+		for i, kept := range result.Kept.Results {
+			reply.Results = append(reply.Results, kv.KeptReply(&requests[i], kept))
+		}
+	}
+	return reply
+}
+
+// withKnownResults adds the results that the prepared participants have computed to a command that
+// decides the transaction, so that the primary shard can keep them for a repetition. They are also
+// the results of the execution, because locked keys do not change.
+func (t *transaction) withKnownResults(deciding store.Transaction, prepared []*participant) store.Transaction {
+	if t.request.WriteID.IsZero() {
+		return deciding
+	}
+	deciding.KnownThen = make([]store.KeptResult, len(t.whole.Then))
+	deciding.KnownElse = make([]store.KeptResult, len(t.whole.Else))
+	for _, p := range prepared {
+		found := p.applied.Result.Transaction
+		for i := range found.Then {
+			deciding.KnownThen[p.thenAt[i]] = found.Then[i].Kept()
+		}
+		for i := range found.Else {
+			deciding.KnownElse[p.elseAt[i]] = found.Else[i].Kept()
+		}
+	}
+	return deciding
 }
 
 // refusedOperation is the error of the first operation that can't be executed; nil if all can.

@@ -43,7 +43,7 @@ func (t *transaction) decideAndFinish(
 		refused = err
 	}
 	if refused == nil {
-		refused = t.storeDecision(ctx, participants[0].shard, id, decision)
+		refused = t.storeDecision(ctx, participants, decision)
 	}
 	if refused != nil {
 		var unknown *undecidedError
@@ -54,7 +54,7 @@ func (t *transaction) decideAndFinish(
 		_, _ = t.steps.finish(ctx, id, store.Abort, mayBeLocked(called))
 		var replayed *replayedError
 		if errors.As(refused, &replayed) {
-			return t.withoutResults(replayed.result)
+			return t.notExecuted(replayed.result)
 		}
 		return kv.TransactionReply{}, refused
 	}
@@ -125,13 +125,13 @@ func (t *transaction) lockInOrder(ctx context.Context, participants []*participa
 }
 
 // withPrimaryFirst handles the case that lockInOrder stopped before it reached the primary shard. A
-// transaction with an idempotency key may have been executed before, and only the primary shard
-// knows that. So withPrimaryFirst prepares that shard too, and puts it first in the result so that
-// its answer takes precedence.
+// repeatable transaction may have been executed before, and only the primary shard knows that. So
+// withPrimaryFirst prepares that shard too, and puts it first in the result so that its answer
+// takes precedence.
 func (t *transaction) withPrimaryFirst(
 	ctx context.Context, primary *participant, called []*participant,
 ) []*participant {
-	if t.request.IdempotencyKey == "" || slices.Contains(called, primary) {
+	if !t.request.IsRepeatable() || slices.Contains(called, primary) {
 		return called
 	}
 	called = append([]*participant{primary}, called...)
@@ -152,7 +152,7 @@ func mayBeLocked(participants []*participant) (keys [][]byte) {
 }
 
 // replayedError ends an attempt that has found that the transaction was executed before, or that
-// its idempotency key was refused.
+// its write id or idempotency key was refused.
 type replayedError struct{ result store.Result }
 
 func (*replayedError) Error() string { return "the transaction was executed before" }
@@ -208,11 +208,11 @@ func errConflict() error {
 
 // storeDecision proposes the decision d to the shard of the primary key. It returns nil if d is the
 // decision that took effect.
-func (t *transaction) storeDecision(
-	ctx context.Context, primary wire.Shard, id store.TransactionID, d store.Decision,
-) error {
-	applied, err := t.steps.propose(ctx, primary,
-		t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
+func (t *transaction) storeDecision(ctx context.Context, participants []*participant, d store.Decision) error {
+	id := participants[0].ID
+	deciding := t.withKnownResults(store.Transaction{ID: id, Decision: d}, participants)
+	applied, err := t.steps.propose(ctx, participants[0].shard, t.command(store.CommandDecide, deciding),
+		kv.FailAtLocks)
 	if err != nil {
 		if wire.AsError(err).Outcome() == wire.NotApplied {
 			return err
@@ -228,7 +228,7 @@ func (t *transaction) storeDecision(
 		return errConflict()
 	}
 	switch result := applied.Result; {
-	case result.Replayed, result.Code == store.IdempotencyMismatch, result.Code == store.IdempotencyFull:
+	case result.Replayed, result.Code.RefusesRetry():
 		return &replayedError{result}
 	case result.Code == store.ExecutedThen || result.Code == store.ExecutedElse:
 		return nil

@@ -40,8 +40,7 @@ func Client() (*client.Client, error) {
 		}
 	}
 	return client.New(client.Config{
-		Endpoints:       endpoints,
-		AutoIdempotency: true,
+		Endpoints: endpoints,
 		// Without this timeout, a watch would retry silently forever if no node is running.
 		Retry: client.RetryPolicy{UnreachableTimeout: 3 * time.Second},
 	})

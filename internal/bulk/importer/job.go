@@ -20,18 +20,17 @@ import (
 
 // Options are the settings of an import. 'kvorum import --help' describes them.
 type Options struct {
-	Lines           bool   // each line is a key, not JSON
-	Progress        string // path of the progress file; "": none
-	Parallel        int    // requests at a time
-	Batch           int    // lines per request
-	RetryFor        time.Duration
-	IdempotencyKeys bool
+	Lines    bool   // each line is a key, not JSON
+	Progress string // path of the progress file; "": none
+	Parallel int    // requests at a time
+	Batch    int    // lines per request
+	RetryFor time.Duration
 }
 
 // Job is one run of the command. Its goroutines end before Run returns.
 type Job struct {
 	options      Options
-	id           string
+	firstWriter  uint64 // the writer of lane 0; see importWorker.writeID
 	lanes        int
 	kv           *client.Client
 	source       *source
@@ -54,12 +53,12 @@ func NewJob(ctx context.Context, kv *client.Client, in io.Reader, state State, o
 		return nil, err
 	}
 	return &Job{
-		options: options,
-		id:      state.ImportID,
-		lanes:   state.Lanes,
-		kv:      kv,
-		source:  source,
-		tracker: newTracker(state),
+		options:     options,
+		firstWriter: firstWriterOf(state.ImportID),
+		lanes:       state.Lanes,
+		kv:          kv,
+		source:      source,
+		tracker:     newTracker(state),
 	}, nil
 }
 

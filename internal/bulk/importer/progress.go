@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,11 +17,11 @@ import (
 	"github.com/kvorum/kvorum/internal/atomicfile"
 )
 
-// sameKeysFor limits how long after an interruption a resumed import reuses the idempotency keys of
-// the previous run. Within this time, the servers recognize resent lines by their idempotency
-// numbers. Later, the servers may have forgotten the idempotency keys, or the user may have edited
-// the rest of the file, so the resumed import uses new idempotency keys.
-const sameKeysFor = 5 * time.Minute
+// sameWritersFor limits how long after an interruption a resumed import reuses the writers of the
+// previous run. Within this time, the servers recognize resent lines by their write ids. Later, the
+// servers may have forgotten the writers, or the user may have edited the rest of the file, so the
+// resumed import uses new writers.
+const sameWritersFor = wire.WriteIDLifetime
 
 // State is the progress file: all lines up to Line, which end at Offset, are stored or were
 // refused for good.
@@ -41,7 +42,7 @@ type State struct {
 // LoadState reads a progress file. Without a file or a path it returns the state of a new import
 // with the given number of lanes.
 func LoadState(path string, asLines bool, lanes int) (State, error) {
-	fresh := State{ImportID: client.NewIdempotencyKey()[:16], Lanes: lanes, AsLines: asLines}
+	fresh := State{ImportID: rand.Text(), Lanes: lanes, AsLines: asLines}
 	if path == "" {
 		return fresh, nil
 	}
@@ -63,7 +64,7 @@ func LoadState(path string, asLines bool, lanes int) (State, error) {
 		state.HeadBytes > min(headBytes, state.Offset):
 		return state, fmt.Errorf("progress file %s is damaged; remove it to start anew", path)
 	}
-	if age := time.Since(state.Since); age > sameKeysFor || age < 0 || state.Lanes < 1 {
+	if age := time.Since(state.Since); age > sameWritersFor || age < 0 || state.Lanes < 1 {
 		state.ImportID, state.Lanes = fresh.ImportID, lanes
 	}
 	return state, nil

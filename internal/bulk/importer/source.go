@@ -21,8 +21,8 @@ const (
 )
 
 // importLine is one line of the file. A hash of its key assigns it to a lane. The lines of a lane
-// are stored in order and share one idempotency key, with their line numbers as idempotency
-// numbers. So the servers need to remember only the last number of each lane to recognize repeated
+// are stored in order and have the same writer, with their line numbers as the numbers of their
+// write ids. So a shard needs to remember only the last number of each lane to recognize repeated
 // lines.
 type importLine struct {
 	number   int64 // from 1
@@ -33,7 +33,6 @@ type importLine struct {
 	value    []byte
 	ttl      uint64    // ms; 0: none
 	deadline time.Time // zero: none
-	ownKey   bool      // the line is sent with its own idempotency key instead of its lane's
 	unknown  bool      // an earlier attempt had an unknown outcome, so the line may have been stored or may still be
 }
 

@@ -32,10 +32,8 @@ func (j *Job) sayWhyItWaits(ctx context.Context, result wire.BatchResult, err er
 		}
 	}
 	switch code {
-	case wire.CodeMemoryQuota, wire.CodeDiskFull:
+	case wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeTooManyWriters:
 		lasting = true
-	case wire.CodeIdempotencyFull:
-		reason, lasting = reason+" (or see --no-idempotency-keys)", true
 	}
 	if reason == "" || ctx.Err() != nil || (!lasting && since < explainWaitAfter) {
 		// An interrupted request says nothing about the state of the servers.

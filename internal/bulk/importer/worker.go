@@ -2,9 +2,10 @@ package importer
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -12,31 +13,22 @@ import (
 	"github.com/kvorum/kvorum/internal/bulk"
 )
 
-const (
-	// importLinger is how long a batch that is not full waits for another line.
-	importLinger = 2 * time.Millisecond
-	// ownKeysFor is how long a worker gives each line its own idempotency key after the servers
-	// have reported that they have no space for the lane's shared idempotency key.
-	ownKeysFor = 10 * time.Second
-)
+// importLinger is how long a batch that is not full waits for another line.
+const importLinger = 2 * time.Millisecond
 
 // importWorker stores the lines of its keys in batches. A batch never holds a key twice, and the
 // next batch is sent only after the previous one is done. So the lines of one key are stored in
 // order, even if some must be sent again.
 type importWorker struct {
-	job     *Job
-	lines   <-chan importLine
-	held    *importLine // already read, but did not fit into the previous batch
-	ownKeys time.Time   // until then, each new line gets its own idempotency key
+	job   *Job
+	lines <-chan importLine
+	held  *importLine // already read, but did not fit into the previous batch
 }
 
 func (w *importWorker) run(ctx context.Context) error {
 	for {
 		batch, open := w.collect(ctx)
 		if len(batch) > 0 {
-			for i := range batch {
-				batch[i].ownKey = time.Now().Before(w.ownKeys)
-			}
 			if err := w.store(ctx, batch); err != nil {
 				return err
 			}
@@ -131,26 +123,29 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 }
 
 // sortResults marks lines as stored or refused, and returns the lines that must be sent again.
-// cause is the first failure among these lines that switching to another idempotency key does not
-// fix. It is the informative failure, because later results may say only that an earlier line is
-// missing.
+// cause is the first failure among these lines. It is the informative failure, because later
+// results may say only that an earlier line is missing.
 func (w *importWorker) sortResults(
 	lines []importLine, results []wire.BatchResult,
 ) (again []importLine, cause wire.BatchResult) {
 	for i, line := range lines {
 		r := results[i]
 		switch {
-		case r.Outcome == wire.Applied, r.Problem != nil && r.Problem.Code == wire.CodeIdempotencyPassed:
+		// A lane's lines are executed in order, so a line that was passed has been stored.
+		case r.Outcome == wire.Applied, r.Problem != nil && r.Problem.Code == wire.CodeWriteIDPassed:
 			w.finish(line, false)
 		case r.Outcome == wire.NotApplied && bulk.IsRefused(r.Status):
 			w.job.refuse(line, bulk.DetailOf(r))
 			w.finish(line, true)
 		default:
-			repeated := w.repeat(line, r)
-			if cause.Status == 0 && repeated.ownKey == line.ownKey {
+			if r.Outcome == wire.Unknown && !line.unknown {
+				line.unknown = true
+				w.job.unknownLines.Add(1)
+			}
+			if cause.Status == 0 {
 				cause = r
 			}
-			again = append(again, repeated)
+			again = append(again, line)
 		}
 	}
 	return again, cause
@@ -162,28 +157,6 @@ func (w *importWorker) finish(line importLine, refused bool) {
 		w.job.unknownLines.Add(-1)
 	}
 	w.job.tracker.done(line.sequence, refused)
-}
-
-// repeat prepares a line to be sent again. If other clients have used up the servers' space for
-// numbered idempotency keys, the line gets its own unnumbered idempotency key, for which the
-// servers have separate space. A line may change its idempotency key only if no earlier attempt can
-// still store it.
-func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
-	if r.Outcome == wire.Unknown && !line.unknown {
-		line.unknown = true
-		w.job.unknownLines.Add(1)
-	}
-	if line.unknown || line.ownKey || r.Problem == nil {
-		return line
-	}
-	switch r.Problem.Code {
-	case wire.CodeIdempotencyFull:
-		line.ownKey, w.ownKeys = true, time.Now().Add(ownKeysFor)
-	case wire.CodeIdempotencyGap:
-		// the previous line in the same slot was refused, perhaps because the space was used up
-		line.ownKey = time.Now().Before(w.ownKeys)
-	}
-	return line
 }
 
 // send stores lines with one request. A large value is sent alone by PUT, which allows the largest
@@ -200,21 +173,14 @@ func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.Bat
 			Value:     line.value,
 			TTL:       line.ttl,
 			ExpiresAt: line.deadline,
-		}
-		if w.job.options.IdempotencyKeys {
-			operations[i].IdempotencyKey, operations[i].IdempotencyNumber = w.idempotencyKey(line)
+			WriteID:   w.writeID(line),
 		}
 	}
 	return w.job.kv.Batch(ctx, operations, client.OnlyThisCall())
 }
 
 func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.BatchResult, error) {
-	var options []client.Option
-	if w.job.options.IdempotencyKeys {
-		line.ownKey = true // a single PUT takes no number
-		key, _ := w.idempotencyKey(line)
-		options = append(options, client.IdempotencyKey(key), client.OnlyThisCall())
-	}
+	options := []client.Option{client.WriteID(w.writeID(line)), client.OnlyThisCall()}
 	if line.ttl > 0 {
 		options = append(options, client.TTL(time.Duration(line.ttl)*time.Millisecond))
 	}
@@ -230,12 +196,15 @@ func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.Bat
 	return []wire.BatchResult{result}, nil
 }
 
-// idempotencyKey returns the idempotency key of the line's lane together with the line number, or
-// the line's own idempotency key and 0. A resumed import computes the same values.
-func (w *importWorker) idempotencyKey(line importLine) (key string, number uint64) {
-	key = "import-" + w.job.id + "-" + strconv.Itoa(line.lane)
-	if line.ownKey {
-		return key + "-" + strconv.FormatInt(line.number, 10), 0
-	}
-	return key, uint64(line.number)
+// writeID returns the write id of a line. The writer stands for the line's lane, and the number is
+// the line number. There is no nonce, because a resumed import must compute the same ids.
+func (w *importWorker) writeID(line importLine) wire.WriteID {
+	return wire.WriteID{Writer: w.job.firstWriter + uint64(line.lane), Number: uint64(line.number)}
+}
+
+// firstWriterOf returns the writer of the first lane of the import with the given id. It is at
+// least 1 and at most 2^63, so that adding a lane never gives 0.
+func firstWriterOf(importID string) uint64 {
+	hash := sha256.Sum256([]byte(importID))
+	return binary.BigEndian.Uint64(hash[:])>>1 + 1
 }

@@ -47,7 +47,7 @@ func TestWorkersCountUnderLock(t *testing.T) { memnet.Test(t, testWorkersCountUn
 
 func testWorkersCountUnderLock(t *testing.T) {
 	cluster := testcluster.StartInMemory(t)
-	c := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: cluster.Dial, AutoIdempotency: true})
+	c := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: cluster.Dial})
 	if _, err := c.Put(t.Context(), "counter", []byte("0 0")); err != nil {
 		t.Fatal(err)
 	}

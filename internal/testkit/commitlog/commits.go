@@ -24,7 +24,7 @@ func (r *Replay) addCommits(step *Step) error {
 			Epoch:    uint64(result.Epoch),
 			Kind:     kind(&c),
 			Key:      string(c.Key),
-			Input:    lin.Input{Value: string(c.Value), Revision: uint64(c.Revision), IdempotencyKey: c.IdempotencyKey},
+			Input:    lin.Input{Value: string(c.Value), Revision: uint64(c.Revision), IdempotencyKey: nameOf(&c)},
 			Output:   output(&c, result),
 			Replayed: result.Replayed,
 		}
@@ -34,6 +34,15 @@ func (r *Replay) addCommits(step *Step) error {
 		r.Commits = append(r.Commits, commit)
 	}
 	return nil
+}
+
+// nameOf returns the idempotency key of a write in a history. A write id counts as an idempotency
+// key.
+func nameOf(c *store.Command) string {
+	if c.WriteID.IsZero() {
+		return c.IdempotencyKey
+	}
+	return c.WriteID.String()
 }
 
 // asPut converts a restore command and its result into a put. A restore may be repeated, so the put
@@ -60,8 +69,8 @@ func kind(c *store.Command) lin.Kind {
 }
 
 // output converts a result of the state machine for the history. The Result stays empty for
-// refusals that say nothing about the key's state, such as a wrong owner, a full idempotency table,
-// or an idempotency key that was used for a different request.
+// refusals that say nothing about the key's state, such as a wrong owner, a lack of memory for its
+// result, or a write id or idempotency key that was used for a different request.
 func output(c *store.Command, r store.Result) lin.Output {
 	o := lin.Output{Revision: uint64(r.Revision)}
 	switch r.Code {

@@ -42,6 +42,7 @@ func compareCounts(got *store.View, want *model.Shard) error {
 		differ("revision", got.Revision(), want.Revision),
 		differ("number of keys", int(got.Keys()), len(want.Rows)),
 		differ("has locks", got.HasLocks(), len(want.Locks) > 0),
+		differ("bytes of writers", got.WriterBytes(), want.WriterBytes()),
 		differ("number of idempotency rows", int(got.IdempotencyBytes()/store.IdempotencyRowBytes), len(want.Requests)),
 	)
 }
@@ -166,7 +167,8 @@ func compareParts(got *store.View, want *model.Shard) error {
 				Term:     w.Term,
 				Members:  p.Members,
 			}),
-			CompareState(store.NewFromSplitSnapshot(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
+			CompareState(store.NewFromSplitSnapshot(p).View(), w.First),
+			differ("bytes", p.Bytes(), data+requests+w.First.WriterBytes()),
 		)
 		if err != nil {
 			return fmt.Errorf("first state of shard %d: %w", shard, err)

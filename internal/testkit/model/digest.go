@@ -2,7 +2,6 @@ package model
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math/big"
@@ -16,8 +15,8 @@ import (
 // model depends on it.
 
 // Digest returns the digest that a replica in this state must report, in hexadecimal. It is the
-// sum, modulo 2^128, of the XXH3-128 hashes of all rows, requests, locks, decisions and split
-// snapshots.
+// sum, modulo 2^128, of the XXH3-128 hashes of all rows, requests, writers, locks, decisions and
+// split snapshots.
 func (s *Shard) Digest() string {
 	var sum, term big.Int
 	s.eachRecord(func(r record) {
@@ -28,7 +27,7 @@ func (s *Shard) Digest() string {
 }
 
 // Bytes returns the memory usage that a replica in this state must report, for its data and for its
-// remembered requests.
+// idempotency keys.
 func (s *Shard) Bytes() (data, requests uint64) {
 	const rowOverhead, expiryOverhead = 96, 80
 	n := rowOverhead * (len(s.Rows) + len(s.Locks) + len(s.Decisions))
@@ -59,6 +58,9 @@ func (s *Shard) eachRecord(visit func(record)) {
 	for id, q := range s.Requests {
 		visit(record{'o', byte(id.Slot)}.fixed(8, xxh3.HashString(id.Key)).request(q))
 	}
+	for writer, q := range s.Writers {
+		visit(record{'w', 8}.fixed(8, writer).request(q).fixed(8, q.command.WriteID.Number).kept(q.kept))
+	}
 	for _, l := range s.Locks {
 		visit(record{'l'}.sized(l.Key).fixed(8, 0, 0, l.Since).lock(l))
 	}
@@ -75,7 +77,7 @@ func (s *Shard) eachRecord(visit func(record)) {
 // record holds bytes to be hashed. Its methods append to it.
 type record []byte
 
-const hasTTL, hasDeadline, hasBounds = 1 << 4, 1 << 5, 1 << 6
+const hasTTL, hasDeadline, hasBounds = 1 << 2, 1 << 3, 1 << 4
 
 // fixed appends each number in big-endian order, using size bytes.
 func (r record) fixed(size int, numbers ...uint64) record {
@@ -118,7 +120,7 @@ func (r record) write(c *store.Command) record {
 		r[flags] |= hasDeadline
 		r = binary.AppendUvarint(r, c.Deadline)
 	}
-	r = r.bounds(flags, c.Bounds).sized([]byte(c.IdempotencyKey)).sized(c.Key)
+	r = append(r.bounds(flags, c.Bounds), 0, 0).sized(c.Key) // an operation has no write id and no idempotency key
 	switch c.Kind {
 	case store.CommandPut:
 		return r.sized(c.Value)
@@ -138,21 +140,26 @@ func (r record) bounds(flags int, b *store.Bounds) record {
 }
 
 func (r record) request(q *Request) record {
-	if q.command.Number > 0 {
-		r = append(r.fixed(5, q.command.Number), q.fingerprint[:3]...)
-	} else {
-		r = append(r, q.fingerprint[:8]...)
-	}
 	index, term := q.index, q.term
 	if q.result.Code == store.Incremented {
 		index, term = uint64(q.result.Number), 0
 	}
-	r = append(r, shareOf(q.command).number<<6|byte(q.result.Code))
-	return r.fixed(8, uint64(q.result.Revision), index).fixed(4, term, q.period, q.wallSeconds)
+	r = append(r.fixed(8, fingerprint(q.command)), byte(q.result.Code))
+	return r.fixed(8, uint64(q.result.Revision), index).fixed(4, term, q.period, q.wallSeconds, uint64(q.account))
 }
 
-func fingerprint(c *store.Command) [sha256.Size]byte {
-	r := record{'q', byte(requestKind(c)), byte(c.Condition)}.fixed(8, uint64(c.Revision)).sized(c.Key)
-	r = r.fixed(8, c.TTL, c.Deadline, uint64(c.Step))
-	return sha256.Sum256(append(r.bounds(2, c.Bounds), c.Value...))
+func (r record) kept(results []store.KeptResult) record {
+	for _, k := range results {
+		r = binary.AppendVarint(binary.AppendUvarint(append(r, byte(k.Code)), uint64(k.Revision)), k.Number)
+	}
+	return r
+}
+
+func fingerprint(c *store.Command) uint64 {
+	r := record{'q', byte(requestKind(c)), byte(c.Condition)}.fixed(8, uint64(c.Revision), c.TTL, c.Deadline)
+	r = r.fixed(8, uint64(c.Step), uint64(c.WriteID.Nonce), xxh3.Hash(c.Key), xxh3.Hash(c.Value))
+	if b := c.Bounds; b != nil {
+		r = binary.AppendVarint(binary.AppendVarint(r, b.Min), b.Max)
+	}
+	return xxh3.Hash(r)
 }

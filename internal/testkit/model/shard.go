@@ -22,6 +22,7 @@ type Shard struct {
 	Handovers      map[wire.Shard]*Buckets // the buckets that splits have handed to each new shard
 	Rows           map[string]store.Row    // includes hidden rows; see Get
 	Requests       map[RequestID]*Request
+	Writers        map[uint64]*Request
 	Locks          map[string]Lock
 	Decisions      map[DecisionID]Decision
 	SplitSnapshots map[wire.Shard]SplitSnapshot // by new shard, until they are released
@@ -61,6 +62,7 @@ func New() *Shard {
 		Handovers:      map[wire.Shard]*Buckets{},
 		Rows:           map[string]store.Row{},
 		Requests:       map[RequestID]*Request{},
+		Writers:        map[uint64]*Request{},
 		Locks:          map[string]Lock{},
 		Decisions:      map[DecisionID]Decision{},
 		SplitSnapshots: map[wire.Shard]SplitSnapshot{},
@@ -72,7 +74,7 @@ func New() *Shard {
 func (s *Shard) Clone() *Shard {
 	c := *s
 	c.Rows, c.Requests, c.Locks = maps.Clone(s.Rows), maps.Clone(s.Requests), maps.Clone(s.Locks)
-	c.Decisions = maps.Clone(s.Decisions)
+	c.Writers, c.Decisions = maps.Clone(s.Writers), maps.Clone(s.Decisions)
 	c.SplitSnapshots = maps.Clone(s.SplitSnapshots)
 	c.expiring = maps.Clone(s.expiring)
 	c.Handovers = maps.Clone(s.Handovers)
@@ -85,7 +87,10 @@ func (s *Shard) Clone() *Shard {
 // Apply executes the next entry of the log. The shard keeps references to it.
 func (s *Shard) Apply(index, term uint64, e store.Entry) Effects {
 	s.Index, s.Term, s.effects = index, term, Effects{}
-	s.countTime(e.Stopwatch)
+	before := s.Elapsed / period
+	if s.countTime(e.Stopwatch); s.Elapsed/period > before {
+		s.forgetOldRequests()
+	}
 	s.expire(e.Time, e.ExpiryLimit)
 	for i := range e.Commands {
 		c := &e.Commands[i]

@@ -49,7 +49,7 @@ func (s *Shard) split(c *store.Split) store.Code {
 
 // handOver moves everything that belongs to the leaving buckets into a new shard, which continues
 // the parent's clocks and revisions. State that belongs to a whole slot rather than to a key is
-// kept by each shard that owns a part of the slot.
+// kept by each shard that owns a part of the slot. Both shards keep all writers.
 func (s *Shard) handOver(c *store.Split, leaving *Buckets) *Shard {
 	to, identity := New(), *s.Identity
 	identity.Shard = c.NewShard
@@ -58,7 +58,7 @@ func (s *Shard) handOver(c *store.Split, leaving *Buckets) *Shard {
 	to.Elapsed, to.wallClock, to.inherited = s.Elapsed, s.wallClock, s.inherited+s.Index
 	to.Revision, to.restored, to.restoring, to.SlotRevisions = s.Revision, s.restored, s.restoring, s.SlotRevisions
 	to.Rows, to.expiring, to.Locks = maps.Clone(s.Rows), maps.Clone(s.expiring), maps.Clone(s.Locks)
-	to.Requests, to.Decisions = maps.Clone(s.Requests), maps.Clone(s.Decisions)
+	to.Requests, to.Writers, to.Decisions = maps.Clone(s.Requests), maps.Clone(s.Writers), maps.Clone(s.Decisions)
 	for id, d := range s.Decisions {
 		if len(d.Keys) == 0 || !leaving.hasPartOf(id.Slot) || !s.Owned.hasPartOf(id.Slot) {
 			continue

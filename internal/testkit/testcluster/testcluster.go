@@ -113,7 +113,7 @@ func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return !n.isRunning.Load() })
 }
 
-// Connect returns a client of some nodes, by default of all that run. It has AutoIdempotency.
+// Connect returns a client of some nodes, by default of all that run.
 func (c *Cluster) Connect(config client.Config, nodes ...*Node) *client.Client {
 	c.t.Helper()
 	scheme := "http://"
@@ -126,7 +126,7 @@ func (c *Cluster) Connect(config client.Config, nodes ...*Node) *client.Client {
 	for _, n := range nodes {
 		config.Endpoints = append(config.Endpoints, scheme+n.APIAddress())
 	}
-	config.Dial, config.AutoIdempotency = c.Dial, true
+	config.Dial = c.Dial
 	return Connect(c.t, config)
 }
 

@@ -172,15 +172,14 @@ func (a Applications) config(number int) client.Config {
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
 	return client.Config{
-		Endpoints:       turned,
-		Dial:            a.dial,
-		Token:           a.Token,
-		TLS:             a.TLS,
-		Timeout:         6 * time.Second,
-		AttemptTimeout:  2 * time.Second,
-		AutoIdempotency: (a.Seed+uint64(number))%2 == 0,
-		ConnectTimeout:  2 * time.Second,
-		Retry:           client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
+		Endpoints:      turned,
+		Dial:           a.dial,
+		Token:          a.Token,
+		TLS:            a.TLS,
+		Timeout:        6 * time.Second,
+		AttemptTimeout: 2 * time.Second,
+		ConnectTimeout: 2 * time.Second,
+		Retry:          client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	}
 }
 

@@ -49,26 +49,27 @@ func (p *application) storeInBulk() {
 // stored.
 func (p *application) putMany(prefix string, ttl time.Duration) (keys []string, ok bool) {
 	var puts []wire.BatchOperation
+	var id wire.WriteID
 	for i := range bulkKeys {
 		last := '0' + 24*(i%3) // these last bytes select the same shard if the number of shards divides 24
 		if i%16 == 0 {
 			last += i % 7
 		}
 		keys = append(keys, fmt.Sprintf("%s%04d%c", prefix, i, last))
+		id = client.NextWriteID(id)
 		puts = append(puts, wire.BatchOperation{
-			Op:                "put",
-			Key:               []byte(keys[i]),
-			TTL:               uint64(ttl.Milliseconds()),
-			IdempotencyKey:    prefix,
-			IdempotencyNumber: uint64(i + 1),
+			Op:      "put",
+			Key:     []byte(keys[i]),
+			TTL:     uint64(ttl.Milliseconds()),
+			WriteID: id,
 		})
 	}
-	// Resend the failed puts, as kvorum import does. CodeIdempotencyPassed means that an earlier
+	// Resend the failed puts, as kvorum import does. CodeWriteIDPassed means that an earlier
 	// attempt has already executed the put.
 	for len(puts) > 0 && p.next() {
 		var failed []wire.BatchOperation
 		for i, r := range sendAsBatch(p.client, puts) {
-			if r.outcome != wire.Applied && r.code != wire.CodeIdempotencyPassed {
+			if r.outcome != wire.Applied && r.code != wire.CodeWriteIDPassed {
 				failed = append(failed, puts[i])
 			}
 		}

@@ -54,7 +54,7 @@ func (d *deadlines) run(p *application) {
 		if n%4 == 3 { // use a deadline that has passed even on a clock that is far behind
 			r.Deadline = r.Deadline.Add(-24 * time.Hour)
 		}
-		_, err := p.client.Put(context.Background(), r.Key, []byte("x"), client.ExpiresAt(r.Deadline), client.Once())
+		_, err := p.client.Put(context.Background(), r.Key, []byte("x"), client.ExpiresAt(r.Deadline))
 		if p.check(err); err == nil {
 			p.touch(r.Key)
 			d.follow(p, r)
@@ -151,13 +151,12 @@ func (p *application) expire() {
 		start := time.Now()
 		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{
 			{
-				Op:             "put",
-				Key:            []byte(key),
-				Value:          []byte("x"),
-				TTL:            uint64(ttl.Milliseconds()),
-				IdempotencyKey: client.NewIdempotencyKey(),
+				Op:    "put",
+				Key:   []byte(key),
+				Value: []byte("x"),
+				TTL:   uint64(ttl.Milliseconds()),
 			},
-		}, client.OnlyThisCall())
+		})
 		p.check(err)
 		if results[0].Outcome != wire.Applied {
 			continue

@@ -20,7 +20,7 @@ func (p *application) deleteByPrefix() {
 			keys = append(keys, all+rest)
 			puts.Then = append(puts.Then, wire.BatchOperation{Op: "put", Key: []byte(all + rest), Value: []byte("x")})
 		}
-		_, err := p.client.Transact(context.Background(), puts, client.Once())
+		_, err := p.client.Transact(context.Background(), puts)
 		p.check(err)
 		if err == nil {
 			p.deleteAndCheck(all+"b", keys)

@@ -24,7 +24,7 @@ func (w *worker) do(ctx context.Context, o *lin.Operation) (wire.Receipt, error)
 		}
 		return wire.Receipt{}, w.list(ctx, o)
 	}
-	list := underIdempotencyKey(o.Input.IdempotencyKey)
+	list := retry{idempotencyKey: o.Input.IdempotencyKey}.options()
 	if o.Kind == lin.Delete && o.Input.Revision != 0 {
 		list = append(list, client.IfRevision(o.Input.Revision))
 	}
@@ -36,18 +36,18 @@ func (w *worker) do(ctx context.Context, o *lin.Operation) (wire.Receipt, error)
 }
 
 func (w *worker) write(ctx context.Context, o *lin.Operation, list []client.Option) (client.Written, error) {
-	value := []byte(o.Input.Value)
+	c, value := w.writeClient(), []byte(o.Input.Value)
 	switch o.Kind {
 	case lin.CAS:
-		return w.client.CompareAndSet(ctx, o.Key, value, o.Input.Revision, list...)
+		return c.CompareAndSet(ctx, o.Key, value, o.Input.Revision, list...)
 	case lin.Create:
-		return w.client.Create(ctx, o.Key, value, list...)
+		return c.Create(ctx, o.Key, value, list...)
 	case lin.Update:
-		return w.client.Update(ctx, o.Key, value, list...)
+		return c.Update(ctx, o.Key, value, list...)
 	case lin.Delete:
-		return w.client.Delete(ctx, o.Key, list...)
+		return c.Delete(ctx, o.Key, list...)
 	}
-	return w.client.Put(ctx, o.Key, value, list...)
+	return c.Put(ctx, o.Key, value, list...)
 }
 
 func (w *worker) get(ctx context.Context, o *lin.Operation) (wire.Receipt, error) {
@@ -152,7 +152,7 @@ func isUnexpected(err error) bool {
 func isUnexpectedCode(code wire.Code) bool {
 	switch code {
 	case wire.CodeInvalidRequest, wire.CodeNoSuchPath, wire.CodeMethodNotAllowed, wire.CodeKeyTooLong,
-		wire.CodeValueTooLarge, wire.CodeIdempotencyMismatch, wire.CodeInternal:
+		wire.CodeValueTooLarge, wire.CodeIdempotencyMismatch, wire.CodeWriteIDReused, wire.CodeInternal:
 		return true
 	}
 	return false

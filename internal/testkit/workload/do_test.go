@@ -23,6 +23,7 @@ func TestUnexpectedErrorsAreRecognized(t *testing.T) {
 			wire.CodeKeyTooLong:          true,
 			wire.CodeValueTooLarge:       true,
 			wire.CodeIdempotencyMismatch: true,
+			wire.CodeWriteIDReused:       true,
 			wire.CodeInternal:            true,
 		}[code]
 		if wrong := isUnexpected(fmt.Errorf("put: %w", &client.Error{Code: code})); wrong != want {
@@ -72,7 +73,8 @@ func TestShortAttemptTimeoutRepeatsTheWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o := &lin.Operation{Key: "k", Kind: lin.Put, Input: lin.Input{Value: "v", IdempotencyKey: "once"}}
+		o := &lin.Operation{Key: "k", Kind: lin.Put}
+		w.fillWrite(o)
 		w.executeWithin(w.OperationTimeout, o)
 		if applied := o.Outcome == lin.Applied; applied != hasty {
 			t.Errorf("client %d, hasty %t: outcome %s", number, hasty, o.Outcome)

@@ -14,19 +14,22 @@ import (
 const counters = 12
 
 // count increments counters of which it is the sole writer, alternately in a batch and by a single
-// call. It repeats some increments with the same idempotency key, and the repeat must return the
-// same sum.
+// call. It repeats some increments with the same write id, and the repeat must return the same sum.
+// All increments have the same writer, unless one has an unknown outcome.
 func (p *application) count() {
 	var all [counters]counter
 	for i := range all {
 		all[i].key = fmt.Sprintf("%scount-%c", applicationPrefix, 'a'+i)
 	}
-	forms := []func(key, idempotencyKey string) ([]byte, wire.Outcome){p.incrementInBatch, p.incrementAlone}
+	forms := []func(key string, id wire.WriteID) ([]byte, wire.Outcome){p.incrementInBatch, p.incrementAlone}
+	var id wire.WriteID
 	for n := 0; p.next(); n++ {
-		own, increment, once := &all[p.random.IntN(counters)], forms[n%2], client.NewIdempotencyKey()
-		sum, outcome := increment(own.key, once)
+		own, increment := &all[p.random.IntN(counters)], forms[n%2]
+		id = client.NextWriteID(id)
+		sum, outcome := increment(own.key, id)
 		if sum == nil {
 			own.missed(outcome)
+			id = wire.WriteID{}
 			continue
 		}
 		p.succeeded(Incremented)
@@ -36,18 +39,18 @@ func (p *application) count() {
 		if p.random.IntN(4) > 0 {
 			continue
 		}
-		if again, _ := increment(own.key, once); again != nil && string(again) != string(sum) {
+		if again, _ := increment(own.key, id); again != nil && string(again) != string(sum) {
 			p.Broken(ExactlyOnce.errorf(
-				"an increment of %s gave %s, and %s when it was repeated under its idempotency key",
+				"an increment of %s gave %s, and %s when it was repeated under its write id",
 				own.key, sum, again))
 		}
 	}
 }
 
 // incrementInBatch increments the key by a batch. sum is nil if the new value is not known.
-func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
+func (p *application) incrementInBatch(key string, id wire.WriteID) (sum []byte, outcome wire.Outcome) {
 	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{
-		{Op: "increment", Key: []byte(key), By: 1, IdempotencyKey: idempotencyKey},
+		{Op: "increment", Key: []byte(key), By: 1, WriteID: id},
 	}, client.OnlyThisCall())
 	p.check(err)
 	if results[0].Outcome != wire.Applied {
@@ -57,8 +60,8 @@ func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, 
 }
 
 // incrementAlone increments the key by a single call. sum is nil if the new value is not known.
-func (p *application) incrementAlone(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
-	n, _, err := p.client.Increment(context.Background(), key, 1, underIdempotencyKey(idempotencyKey)...)
+func (p *application) incrementAlone(key string, id wire.WriteID) (sum []byte, outcome wire.Outcome) {
+	n, _, err := p.client.Increment(context.Background(), key, 1, retry{writeID: id}.options()...)
 	p.check(err)
 	if err != nil {
 		return nil, client.OutcomeOf(err)

@@ -32,8 +32,8 @@ type owner struct {
 	deleted []string    // deleted prefixes; a delayed copy of the request may delete them again
 	repeats []repeat
 	paused  []*ownerWatcher
-	stream  string // idempotency key of the writes with sequence numbers
-	counter uint64 // makes names and values unique, and numbers the writes
+	stream  wire.WriteID // id of the last write of sendSequenced
+	counter uint64       // makes names and values unique
 
 	writeTime time.Duration // about how long a write takes
 	raceTime  time.Duration // about how long a transaction holds its keys

@@ -23,23 +23,23 @@ type ownerStyle struct {
 	lastBytes  []byte // possible last bytes of the keys, which select their slots
 	valueBytes int    // size of the largest values
 	expiresIn  int    // one write in expiresIn sets an expiry
-	onceIn     int    // one write in onceIn has an idempotency key
+	onceIn     int    // one write in onceIn has a write id or an idempotency key that the sole writer knows
 
-	direct, noAutoBatch, autoIdempotency, staleByDefault bool
-	attemptTimeout                                       time.Duration
+	direct, noAutoBatch, noRetries, staleByDefault bool
+	attemptTimeout                                 time.Duration
 }
 
 func drawStyle(random *rand.Rand) ownerStyle {
 	s := ownerStyle{
-		keys:            oneOf(random, 4, 6, 10, 16),
-		valueBytes:      oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxAutoBatchValueBytes+1, 70_000),
-		expiresIn:       oneOf(random, 2, 2, 4, 10),
-		onceIn:          oneOf(random, 1, 2, 3),
-		direct:          random.IntN(4) == 0,
-		noAutoBatch:     random.IntN(8) == 0,
-		autoIdempotency: random.IntN(5) == 0,
-		staleByDefault:  random.IntN(4) == 0,
-		attemptTimeout:  oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
+		keys:           oneOf(random, 4, 6, 10, 16),
+		valueBytes:     oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxAutoBatchValueBytes+1, 70_000),
+		expiresIn:      oneOf(random, 2, 2, 4, 10),
+		onceIn:         oneOf(random, 1, 2, 3),
+		direct:         random.IntN(4) == 0,
+		noAutoBatch:    random.IntN(8) == 0,
+		noRetries:      random.IntN(3) == 0,
+		staleByDefault: random.IntN(4) == 0,
+		attemptTimeout: oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
 	}
 	// Use consecutive last bytes. Neighboring slots are in different shards, and a split separates
 	// more of them.
@@ -53,8 +53,10 @@ func drawStyle(random *rand.Rand) ownerStyle {
 func (s ownerStyle) configure(c *client.Config) {
 	c.DirectRouting = s.direct
 	c.DisableAutoBatch = s.noAutoBatch
-	c.AutoIdempotency = s.autoIdempotency
 	c.AttemptTimeout = s.attemptTimeout
+	if s.noRetries { // writes then have no write id, so the servers alone must not repeat them
+		c.Retry.MaxAttempts = 1
+	}
 	if s.staleByDefault {
 		c.Consistency = wire.Stale
 	}
@@ -186,7 +188,7 @@ func (o *owner) drawBounds(k *ownedKey, by int64) (lowest, highest *int64) {
 	return nil, nil
 }
 
-// drawCall returns an operation that may have a condition and an idempotency key.
+// drawCall returns an operation that may have a condition, and a write id or an idempotency key.
 func (o *owner) drawCall(k *ownedKey, mayRead bool) wire.BatchOperation {
 	op := o.drawOperation(k, mayRead)
 	if op.Op == "get" {
@@ -200,17 +202,22 @@ func (o *owner) drawCall(k *ownedKey, mayRead bool) wire.BatchOperation {
 	case 2, 3:
 		op.IfRevision = new(o.drawRevision(k))
 	}
-	op.IdempotencyKey = o.drawIdempotencyKey()
+	r := o.drawRetry()
+	op.WriteID, op.IdempotencyKey = r.writeID, r.idempotencyKey
 	return op
 }
 
-// drawIdempotencyKey returns "" or a new idempotency key. All idempotency keys of one sole writer
-// have the same prefix.
-func (o *owner) drawIdempotencyKey() string {
-	if o.random.IntN(o.style.onceIn) > 0 {
-		return ""
+// drawRetry returns nothing, the id of a new writer, or a new idempotency key. All idempotency keys
+// of one sole writer have the same prefix.
+func (o *owner) drawRetry() retry {
+	switch {
+	case o.random.IntN(o.style.onceIn) > 0:
+		return retry{}
+	case o.random.IntN(2) == 0:
+		return retry{writeID: client.NextWriteID(wire.WriteID{})}
 	}
-	return fmt.Sprint(o.prefix, oneOf(o.random, "", "", "a,b%", strings.Repeat("i", 200)), o.unique())
+	suffix := oneOf(o.random, "", "", "a,b%", strings.Repeat("i", 200))
+	return retry{idempotencyKey: fmt.Sprint(o.prefix, suffix, o.unique())}
 }
 
 // unusedRevision is a revision that no key has.

@@ -12,16 +12,17 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// repeat can resend an answered write with the same idempotency key and check the reply. The model
-// stays unchanged, so later reads and watchers would also notice if the write were executed twice.
+// repeat can resend an answered write with the same write id or idempotency key, and check the
+// reply. The model stays unchanged, so later reads and watchers would also notice if the write were
+// executed twice.
 type repeat struct {
 	called time.Time
 	send   func()
 }
 
-// repeatTime is how long after its call a write may be repeated. It is well below the two minutes
-// for which a shard keeps each idempotency key.
-const repeatTime = time.Minute
+// repeatTime is how long after its call a write may be repeated. The Go client uses the same
+// limit.
+const repeatTime = wire.WriteIDLifetime - 20*time.Second
 
 func (o *owner) repeatOne() {
 	o.repeats = slices.DeleteFunc(o.repeats, func(r repeat) bool { return time.Since(r.called) > repeatTime })
@@ -41,9 +42,7 @@ func (o *owner) repeatSome() {
 func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 	send, c := oneOf[sender](o.random, sendAsCalls, sendAsBatch), oneOf(o.random, o.own, o.client)
 	switch draw := o.random.IntN(5); {
-	case op.IdempotencyNumber > 0:
-		send = sendAsBatch
-	case draw == 0:
+	case draw == 0 && op.IdempotencyKey != "":
 		o.lookUp(op.IdempotencyKey, func(found wire.IdempotencyResult) bool {
 			return found.Outcome == first.outcome &&
 				(first.code != "" || first.Revision == 0 || found.Revision == first.Revision)
@@ -69,6 +68,8 @@ func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 // drawVariant returns a write to the same key that differs from op in one respect.
 func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 	switch draw := o.random.IntN(3); {
+	case draw == 2 && !op.WriteID.IsZero(): // the same write, sent by a clone
+		op.WriteID.Nonce++
 	case draw == 2 && (op.Min != nil || op.Max != nil):
 		op.Min, op.Max = nil, nil
 	case draw == 0 && op.Op == "put":
@@ -99,27 +100,45 @@ func (o *owner) lookUp(idempotencyKey string, isRight func(wire.IdempotencyResul
 
 func (t *sentTransaction) repeat() {
 	c := oneOf(t.random, t.own, t.client)
-	switch t.random.IntN(5) {
-	case 0:
-		t.lookUp(t.idempotencyKey, func(found wire.IdempotencyResult) bool {
+	switch draw := t.random.IntN(5); {
+	case draw == 0 && t.retry.idempotencyKey != "":
+		t.lookUp(t.retry.idempotencyKey, func(found wire.IdempotencyResult) bool {
 			return found.Succeeded != nil && *found.Succeeded == t.reply.Succeeded
 		})
-	case 1:
+	case draw == 1:
 		other := t.request
 		other.Then = slices.Clone(other.Then)
 		last := &other.Then[len(other.Then)-1]
 		*last = wire.BatchOperation{Op: "put", Key: last.Key, Value: []byte("never stored")}
 		if _, err := t.attempt(c, other); err == nil {
-			t.Broken(IdempotencyReuse.errorf("another transaction was accepted under %q", t.idempotencyKey))
+			t.Broken(IdempotencyReuse.errorf("another transaction was accepted under %s", t.retry))
 		}
 	default:
 		reply, err := t.attempt(c, t.request)
 		t.check(err)
 		t.succeededIf(err == nil, Repeated)
-		if (err == nil && (!reply.Replayed || reply.Succeeded != t.reply.Succeeded)) || resultOfError(err).isAnswer() {
-			t.Broken(ExactlyOnce.errorf(
-				"the transaction under %q got succeeded=%t; its repeat got succeeded=%t, replayed=%t, %v",
-				t.idempotencyKey, t.reply.Succeeded, reply.Succeeded, reply.Replayed, err))
+		if (err == nil && !t.isRepeatedBy(reply)) || resultOfError(err).isAnswer() {
+			t.Broken(ExactlyOnce.errorf("the transaction under %s got %+v; its repeat got %+v, %v",
+				t.retry, t.reply, reply, err))
 		}
 	}
+}
+
+// isRepeatedBy reports whether again is the right reply to a repetition of the transaction.
+func (t *sentTransaction) isRepeatedBy(again wire.TransactionReply) bool {
+	if !again.Replayed || again.Succeeded != t.reply.Succeeded {
+		return false
+	}
+	if t.retry.writeID.IsZero() {
+		return len(again.Results) == 0
+	}
+	return slices.EqualFunc(t.reply.Results, again.Results, func(first, kept wire.BatchResult) bool {
+		if first.Revision != 0 && kept.Revision != 0 && kept.Revision != first.Revision {
+			return false
+		}
+		if kept.Status == http.StatusGone { // a get that found its key
+			return first.Status == http.StatusOK || first.Status == http.StatusGone
+		}
+		return kept.Status == first.Status && bytes.Equal(kept.Value, first.Value)
+	})
 }

@@ -77,7 +77,7 @@ func resultOfError(err error) result {
 }
 
 // sender sends operations in one of the ways that the API offers. The outcomes describe only this
-// call, and not earlier calls with the same idempotency key.
+// call, and not earlier calls with the same write id or idempotency key.
 type sender func(*client.Client, []wire.BatchOperation) []result
 
 func sendAsBatch(c *client.Client, operations []wire.BatchOperation) []result {
@@ -143,16 +143,36 @@ func call(c *client.Client, o wire.BatchOperation) result {
 	return r
 }
 
-// underIdempotencyKey returns the options of a write with this idempotency key; "" means none.
-func underIdempotencyKey(idempotencyKey string) []client.Option {
-	if idempotencyKey == "" {
-		return nil
+// retry is the write id or the idempotency key that a client gives to a write. If it has neither,
+// the Go client chooses a write id itself.
+type retry struct {
+	writeID        wire.WriteID
+	idempotencyKey string
+}
+
+func retryOf(o wire.BatchOperation) retry { return retry{o.WriteID, o.IdempotencyKey} }
+
+func (r retry) isSet() bool { return r != retry{} }
+
+func (r retry) String() string {
+	if r.writeID.IsZero() {
+		return strconv.Quote(r.idempotencyKey)
 	}
-	return []client.Option{client.IdempotencyKey(idempotencyKey), client.OnlyThisCall()}
+	return r.writeID.String()
+}
+
+func (r retry) options() []client.Option {
+	switch {
+	case !r.writeID.IsZero():
+		return []client.Option{client.WriteID(r.writeID), client.OnlyThisCall()}
+	case r.idempotencyKey != "":
+		return []client.Option{client.IdempotencyKey(r.idempotencyKey), client.OnlyThisCall()}
+	}
+	return nil
 }
 
 func optionsOf(o wire.BatchOperation) []client.Option {
-	options := underIdempotencyKey(o.IdempotencyKey)
+	options := retryOf(o).options()
 	switch {
 	case o.IfAbsent:
 		options = append(options, client.IfAbsent())

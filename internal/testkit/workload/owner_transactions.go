@@ -16,15 +16,15 @@ import (
 // sentTransaction is a transaction of a sole writer, together with its reply.
 type sentTransaction struct {
 	*owner
-	request        wire.TransactionRequest
-	idempotencyKey string
-	called         time.Time
-	reply          wire.TransactionReply
-	err            error
+	request wire.TransactionRequest
+	retry   retry
+	called  time.Time
+	reply   wire.TransactionReply
+	err     error
 }
 
 func (o *owner) newTransaction(keys []*ownedKey) *sentTransaction {
-	return &sentTransaction{owner: o, request: o.drawTransaction(keys), idempotencyKey: o.drawIdempotencyKey()}
+	return &sentTransaction{owner: o, request: o.drawTransaction(keys), retry: o.drawRetry()}
 }
 
 func (o *owner) transact() {
@@ -35,7 +35,7 @@ func (o *owner) transact() {
 		return
 	}
 	o.succeeded(TransactionModeled)
-	if t.idempotencyKey != "" {
+	if t.retry.isSet() {
 		o.repeats = append(o.repeats, repeat{t.called, t.repeat})
 	}
 	read := oneOf(o.random, o.read, o.readStaleOrBounded)
@@ -45,12 +45,12 @@ func (o *owner) transact() {
 }
 
 // send sends the transaction, and returns the function that checks its reply. It retries once if
-// the outcome is unknown and the transaction has an idempotency key.
+// the outcome is unknown and the transaction has a write id or an idempotency key.
 func (t *sentTransaction) send(c *client.Client) judgment {
 	t.called = time.Now()
 	t.reply, t.err = t.attempt(c, t.request)
 	t.check(t.err)
-	if errors.Is(t.err, client.ErrUnknownOutcome) && t.idempotencyKey != "" {
+	if errors.Is(t.err, client.ErrUnknownOutcome) && t.retry.isSet() {
 		if reply, err := t.attempt(c, t.request); err == nil {
 			t.reply, t.err = reply, nil
 		}
@@ -59,7 +59,7 @@ func (t *sentTransaction) send(c *client.Client) judgment {
 }
 
 func (t *sentTransaction) attempt(c *client.Client, request wire.TransactionRequest) (wire.TransactionReply, error) {
-	return c.Transact(context.Background(), request, underIdempotencyKey(t.idempotencyKey)...)
+	return c.Transact(context.Background(), request, t.retry.options()...)
 }
 
 func (t *sentTransaction) key(name []byte) *ownedKey { return t.keys[string(name)] }
@@ -102,7 +102,7 @@ func (t *sentTransaction) judge() error {
 		}
 		return nil
 	case t.reply.Succeeded != holds || len(refusals) > 0 ||
-		(!t.reply.Replayed && len(t.reply.Results) != len(operations)):
+		(t.hasResults() && len(t.reply.Results) != len(operations)):
 		return TransactionResult.errorf(
 			"a transaction ended with succeeded=%t and %d results; want %t and %d, or the refusals %q",
 			t.reply.Succeeded, len(t.reply.Results), holds, len(operations), refusals)
@@ -110,10 +110,13 @@ func (t *sentTransaction) judge() error {
 	return t.apply(operations)
 }
 
+// hasResults reports whether the reply must have the results of the operations.
+func (t *sentTransaction) hasResults() bool { return !t.reply.Replayed || t.retry.idempotencyKey == "" }
+
 func (t *sentTransaction) apply(operations []wire.BatchOperation) error {
 	for i, op := range operations {
 		k := t.key(op.Key)
-		if t.reply.Replayed {
+		if !t.hasResults() {
 			if next, refusal := k.expect(op, t.called); op.Op != "get" && refusal == "" {
 				k.add(next)
 			}
@@ -121,6 +124,9 @@ func (t *sentTransaction) apply(operations []wire.BatchOperation) error {
 		}
 		r := resultOfLine(t.reply.Results[i])
 		r.mayLackRevision = true
+		if t.reply.Replayed && op.Op == "get" && r.code == wire.CodeValueNotKept && k.now().isPresent() {
+			continue
+		}
 		if r.status == http.StatusNotFound {
 			r.code = wire.CodeNotFound
 		}

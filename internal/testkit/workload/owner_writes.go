@@ -65,20 +65,18 @@ func (o *owner) sendBatch() {
 	o.execute(BatchOrder, sendAsBatch, operations...)
 }
 
-// sendSequenced continues a stream of writes with sequence numbers, or begins a new one after a
-// failure.
+// sendSequenced sends a batch whose writes all have the same writer, as kvorum import does. It
+// changes the writer after a failure.
 func (o *owner) sendSequenced() {
-	if o.stream == "" {
-		o.stream = client.NewIdempotencyKey()
-	}
 	var operations []wire.BatchOperation
 	for _, k := range o.drawKeys(1 + o.random.IntN(6)) {
 		op := o.drawCall(k, false)
-		op.IdempotencyKey, op.IdempotencyNumber = o.stream, o.unique()
+		o.stream = client.NextWriteID(o.stream)
+		op.WriteID, op.IdempotencyKey = o.stream, ""
 		operations = append(operations, op)
 	}
 	if !o.execute(BatchOrder, sendAsBatch, operations...) {
-		o.stream = ""
+		o.stream = wire.WriteID{}
 	}
 }
 
@@ -99,24 +97,23 @@ func (o *owner) execute(promise Promise, send sender, operations ...wire.BatchOp
 			continue
 		}
 		o.succeededIf(!k.isUnknown, Modeled)
-		if op.IdempotencyKey != "" {
+		if retryOf(op).isSet() {
 			o.repeats = append(o.repeats, repeat{called, func() { o.repeatWrite(op, r) }})
 		}
 	}
 	return isComplete
 }
 
-// resolve retries the writes that have an unknown outcome and an idempotency key, and stores the
-// answers in results. It skips keys that occur more than once, because a retry could change the
-// order of their operations.
+// resolve retries the writes that have an unknown outcome and a write id or idempotency key, and
+// stores the answers in results. It skips keys that occur more than once, because a retry could
+// change the order of their operations.
 func (o *owner) resolve(send sender, operations []wire.BatchOperation, results []result) {
 	count := map[string]int{}
 	for _, op := range operations {
 		count[string(op.Key)]++
 	}
 	for i, op := range operations {
-		if results[i].outcome != wire.Unknown || op.IdempotencyKey == "" || op.IdempotencyNumber > 0 ||
-			count[string(op.Key)] > 1 {
+		if results[i].outcome != wire.Unknown || !retryOf(op).isSet() || count[string(op.Key)] > 1 {
 			continue
 		}
 		r := send(o.own, operations[i:i+1])[0]

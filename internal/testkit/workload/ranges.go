@@ -25,11 +25,9 @@ type rangeLister struct {
 // listRanges alternately writes and lists keys. After a failed write it no longer knows which keys
 // exist, so it switches to a new prefix.
 func (p *application) listRanges() {
-	once := p.newClient(p.number, func(c *client.Config) { c.AutoIdempotency = true })
-	defer once.Close()
 	for round := 0; p.next(); round++ {
 		l := rangeLister{p, fmt.Sprintf("%sranges%d-%d/", applicationPrefix, p.number, round), map[string]client.Item{}}
-		for l.write(once) && p.next() {
+		for l.write() && p.next() {
 			l.count(l.drawRange())
 			l.list(l.drawOptions())
 			l.listByHTTP(l.drawOptions())
@@ -46,16 +44,16 @@ func (l *rangeLister) drawKey(longest int) string {
 }
 
 // write stores or deletes some keys. It reports false if one of the writes has failed.
-func (l *rangeLister) write(c *client.Client) bool {
+func (l *rangeLister) write() bool {
 	for range max(1, 12-len(l.present)) {
 		item := client.Item{Key: l.drawKey(4), Value: fmt.Append(nil, l.random.Uint32())}
 		var written client.Written
 		var err error
 		if _, has := l.present[item.Key]; has && l.random.IntN(2) == 0 {
-			_, err = c.Delete(context.Background(), item.Key)
+			_, err = l.client.Delete(context.Background(), item.Key)
 			delete(l.present, item.Key)
 		} else {
-			written, err = c.Put(context.Background(), item.Key, item.Value)
+			written, err = l.client.Put(context.Background(), item.Key, item.Value)
 			item.Revision = written.Revision
 			l.present[item.Key] = item
 		}

@@ -49,12 +49,14 @@ func (p *application) transfer() {
 	for p.next() {
 		reply, err := p.client.Transact(context.Background(), p.drawTransfer(done.key))
 		p.check(err)
-		if outcome := outcomeOfTransaction(reply, err); outcome != wire.Applied {
+		if outcome := client.OutcomeOf(err); outcome != wire.Applied {
 			done.missed(outcome)
 			continue
 		}
 		p.succeededIf(reply.Succeeded, Transferred)
-		if err := done.shows(reply.Results[len(reply.Results)-1].Value); err != nil {
+		if len(reply.Results) == 0 {
+			p.Broken(ExactlyOnce.errorf("a transfer has no results: %+v", reply))
+		} else if err := done.shows(reply.Results[len(reply.Results)-1].Value); err != nil {
 			p.Broken(ExactlyOnce.errorf("%v", err))
 		}
 	}

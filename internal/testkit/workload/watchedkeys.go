@@ -87,8 +87,7 @@ func (w *watchedKeys) send(p *application, o wire.BatchOperation) uint64 {
 	if o.Op == "put" {
 		c.kind, o.Value = wire.EventPut, []byte(strconv.Itoa(c.number))
 	}
-	o.IdempotencyKey = client.NewIdempotencyKey()
-	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{o}, client.OnlyThisCall())
+	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{o})
 	p.check(err)
 	if c.revision = results[0].Revision; results[0].Outcome != wire.Applied || c.revision == 0 {
 		return 0

@@ -150,20 +150,21 @@ func Run(ctx context.Context, c Config, r Recorder) error {
 	if err != nil {
 		return err
 	}
-	var shared *client.Client
+	var first *worker // the first worker that is not bound
 	for i := range c.Clients + c.Bound {
 		w, err := newWorker(c, c.First+i, i >= c.Clients, r)
 		if err != nil {
 			return err
 		}
 		if c.Shared && !w.isBound {
-			shared = cmp.Or(shared, w.client)
-			w.client = shared
+			first = cmp.Or(first, w)
+			w.client, w.plainClient = first.client, first.plainClient
 		}
 		w.backups = newBackupTurns(c, w.number, restored)
 		w.budget, w.pace = budget, pace
 		running.Go(func() {
 			defer w.client.Close()
+			defer w.plainClient.Close()
 			w.run(ctx)
 		})
 	}
@@ -186,6 +187,7 @@ type worker struct {
 	budget        *atomic.Int64 // number of operations left; nil if unlimited
 	pace          *pace
 	client        *client.Client
+	plainClient   *client.Client // never retries, so its writes have no write ids, like those of curl; may be nil
 	random        *rand.Rand
 	optionsRandom *rand.Rand // chooses short timeouts and the conditions of reads; nil disables both
 	backups       backupTurns
@@ -208,7 +210,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 	if !isDirect {
 		c.Zone = ""
 	}
-	cl, err := client.New(client.Config{
+	config := client.Config{
 		Endpoints:      turned,
 		Dial:           network.Dial,
 		Token:          c.Token,
@@ -218,22 +220,35 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		DirectRouting:  isDirect,
 		Zone:           c.Zone,
 		Retry:          client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
-	})
-	if err != nil {
+	}
+	cl, err := client.New(config)
+	config.Retry.MaxAttempts = 1
+	plain, plainErr := client.New(config)
+	if err := cmp.Or(err, plainErr); err != nil {
 		return nil, fmt.Errorf("workload: %w", err)
 	}
 	w := &worker{
-		Config:   c,
-		number:   number,
-		isBound:  bound,
-		recorder: r,
-		client:   cl,
-		random:   rand.New(rand.NewPCG(c.Seed, uint64(number))),
+		Config:      c,
+		number:      number,
+		isBound:     bound,
+		recorder:    r,
+		client:      cl,
+		plainClient: plain,
+		random:      rand.New(rand.NewPCG(c.Seed, uint64(number))),
 	}
 	if !c.FullTimeout {
 		w.optionsRandom = rand.New(rand.NewPCG(c.Seed, uint64(number)|1<<32))
 	}
 	return w, nil
+}
+
+// writeClient returns the client for the next write or batch. Every third write gets the client
+// that sends no write ids, because a write id would hide a router or proxy that repeats a write.
+func (w *worker) writeClient() *client.Client {
+	if w.written%3 == 0 && w.plainClient != nil {
+		return w.plainClient
+	}
+	return w.client
 }
 
 func (w *worker) run(ctx context.Context) {
@@ -315,15 +330,14 @@ func (w *worker) nextOn(key string) *lin.Operation {
 	return o
 }
 
-// fillWrite gives a write its unique value. Every second write also gets an idempotency key, so
-// that it is safe to repeat.
+// fillWrite gives a write its unique value. One write in three also gets an idempotency key.
 func (w *worker) fillWrite(o *lin.Operation) {
 	if o.Kind == lin.Get || o.Kind == lin.List {
 		return
 	}
 	w.written++
 	name := fmt.Sprintf("%d-%d", w.number, w.written)
-	if w.random.IntN(2) == 0 {
+	if w.written%3 != 0 && w.random.IntN(2) == 0 {
 		w.makeRepeatable(o)
 	}
 	if o.Kind == lin.Delete {

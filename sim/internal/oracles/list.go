@@ -187,8 +187,8 @@ func LeftOut() []Oracle {
 		},
 		{"only one node has a lease", "kvorum has no read leases: a majority confirms each linearizable read"},
 		{
-			"limited memory for idempotency keys",
-			"the tests of the store check it; a run is too short to reach the limit",
+			"limited memory for writers and idempotency keys",
+			"the tests of the store and of the HTTP API check it; a run does not reach the limit",
 		},
 		{
 			"a new leader is elected within a few election timeouts",

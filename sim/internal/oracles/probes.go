@@ -64,6 +64,7 @@ func (ch *Checker) reachedByOutcomes(commits []lin.Commit) {
 	executed := map[string]bool{} // by value and idempotency key, which clients use only once
 	for i := range commits {
 		executed[commits[i].Input.Value+"\x00"+commits[i].Input.IdempotencyKey] = true
+		executed[commits[i].Input.Value+"\x00"] = true // the history does not have the write ids of the Go client
 	}
 	for i := range ch.History.Ops {
 		o := &ch.History.Ops[i]
