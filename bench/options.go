@@ -33,7 +33,8 @@ type options struct {
 func parseOptions(args []string) (*options, error) {
 	o, full := &options{}, report.FullSizes()
 	f := flag.NewFlagSet("bench", flag.ExitOnError)
-	f.StringVar(&o.only, "only", "", "`regexp` for the names of scenarios (default: all but keys-* and large-cluster)")
+	f.StringVar(&o.only, "only", "",
+		"`regexp` for the names of scenarios (default: all but keys-*, large-cluster and retries)")
 	f.StringVar(&o.sides, "sides", "", "`regexp` for the names of sides, as in details.md (default: all)")
 	f.StringVar(&o.systems, "systems", allSystems, "which systems to measure")
 	f.BoolVar(&o.quick, "quick", false, "fewer scenarios, systems, rounds and keys")
@@ -98,8 +99,8 @@ func (o *options) selectScenarios() (selected []scenario, err error) {
 			return !slices.Contains(strings.Split(o.systems, ","), d.system) || !sides.MatchString(d.name()) ||
 				(d.system == "baseline" && o.baseline == "")
 		})
-		if len(s.sides) > 0 && only.MatchString(s.name) &&
-			(o.only != "" || (!strings.HasPrefix(s.name, "keys-") && s.name != largeCluster)) {
+		needsName := strings.HasPrefix(s.name, "keys-") || s.name == largeCluster || s.name == retries
+		if len(s.sides) > 0 && only.MatchString(s.name) && (o.only != "" || !needsName) {
 			selected = append(selected, s)
 		}
 	}

@@ -57,6 +57,11 @@ func forOneMinute(ctx context.Context, o *options, s scenario) ([]report.Series,
 	return o.inTurn(ctx, s, timing{rounds: 1, warmUp: o.duration, window: time.Minute, reconnect: true})
 }
 
+// forThreeMinutes measures each side for three minutes in all.
+func forThreeMinutes(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
+	return o.inTurn(ctx, s, timing{rounds: 18, warmUp: o.duration / 5, window: 10 * time.Second})
+}
+
 // inTurn starts the clusters of all sides, and puts load on one at a time.
 func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Series, error) {
 	runners, closeAll, err := o.startRunners(ctx, s)

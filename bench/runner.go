@@ -67,6 +67,7 @@ func (r *runner) connect(ctx context.Context, target driver.Target) (err error) 
 	if r.maxStale > 0 {
 		target.GetQuery = "?consistency=bounded&max_stale=" + r.maxStale.String()
 	}
+	target.NoRetries = r.noRetries
 	open := r.cluster.Direct
 	if r.library {
 		open = r.cluster.Library
@@ -85,6 +86,8 @@ func (r *runner) follower() *cluster.Node {
 // chooser returns the Choose of a load.Plan.
 func (r *runner) chooser() func(client int) int {
 	switch {
+	case r.oneKey:
+		return func(int) int { return 0 }
 	case !r.evenShards:
 		return nil
 	case r.entry == leader:

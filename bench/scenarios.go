@@ -17,6 +17,9 @@ const (
 	smallValueBytes = 100 // where there are many keys
 )
 
+// retries is the name of a scenario that runs only if it is selected.
+const retries = "retries"
+
 // scenario is one comparison of several sides, such as kvorum and etcd under the same load. Package
 // report refers to scenarios and sides by their names.
 type scenario struct {
@@ -51,6 +54,8 @@ type side struct {
 	clients   int
 	pause     time.Duration // see load.Plan
 	library   bool          // all clients share the system's Go client
+	noRetries bool          // see driver.Target
+	oneKey    bool          // all requests are for the same key
 	entry     entry
 	maxStale  time.Duration // max_stale of gets; 0 means linearizable gets
 	// evenShards gives each shard the same load. If requests go to the leaders, each client uses
@@ -149,7 +154,7 @@ func (o *options) scenarios() []scenario {
 			oneByOne(measureIdle),
 			o.side(load.Get, o.sizes.IdleConnections).withKeys(int(load.Batch)).on("kvorum", "secure", "bare"),
 		},
-		o.largeClusterScenario(),
+		o.largeClusterScenario(), o.retryScenario(),
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
 	}
 }
@@ -158,6 +163,20 @@ func (o *options) putScenario(clients int) scenario {
 	d := o.side(load.Put, clients)
 	return scenario{fmt.Sprint("put-", clients), inShortRounds,
 		slices.Concat(d.againstEtcd("secure"), d.withDefaults().at(anyNode).as("default-forwarded").on("kvorum"))}
+}
+
+// retryScenario measures what write ids cost. Each side writes for three minutes, which is longer
+// than a shard remembers a write.
+func (o *options) retryScenario() scenario {
+	var sides []side
+	for _, keys := range []string{"random", "one-key"} {
+		with := o.side(load.Put, 256).throughLibrary().withDefaults().as(keys)
+		with.oneKey = keys == "one-key"
+		without := with.as(keys + "-no-retries")
+		without.noRetries = true
+		sides = slices.Concat(sides, with.on("kvorum"), without.on("kvorum"))
+	}
+	return scenario{retries, forThreeMinutes, sides}
 }
 
 func (o *options) regionScenario() scenario {

@@ -44,7 +44,7 @@ func TestScenariosMeasureAllGoals(t *testing.T) {
 			})
 		}
 	}
-	const goals = 54
+	const goals = 56
 	table := results.Table()
 	if judged := strings.Count(table, "reached") + strings.Count(table, "missed"); judged != goals {
 		t.Errorf("%d of %d goals are judged:\n%s", judged, goals, table)

@@ -13,11 +13,15 @@ import (
 
 // NewKvorumClient returns kvorum's Go client with its default settings, for the first address.
 func NewKvorumClient(target Target) (*client.Client, error) {
-	return client.New(client.Config{
+	config := client.Config{
 		Endpoints: []string{target.URL(target.Addresses[0])},
 		TLS:       target.TLS,
 		Token:     target.Token,
-	})
+	}
+	if target.NoRetries {
+		config.Retry.MaxAttempts = 1
+	}
+	return client.New(config)
 }
 
 // KvorumLibrary lets all clients share one Go client of kvorum. It does not support batches.

@@ -87,6 +87,14 @@ func manyShardsRows() []row {
 	}
 }
 
+func retryRows() []row {
+	cost := func(title, variant string) row {
+		without := reference{"kvorum" + variant + "-no-retries", "without retries"}
+		return row{title, "retries", variant, Rate, without, atLeast(0.85)}
+	}
+	return []row{cost("put to random keys", "-random"), cost("put to one key", "-one-key")}
+}
+
 func regionRows() []row {
 	regional := func(title, variant string, g goal) row {
 		return row{title + ": median", "regions", variant, Median, reference{"etcd" + variant, etcd.title}, g}

@@ -37,6 +37,7 @@ func (r *Results) Table() string {
 	text := r.Setup + "\n" + r.section("default settings (3 shards)", r.defaultRows()) +
 		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) +
 		r.section("many shards", manyShardsRows()) +
+		r.section("safe retries, 256 goroutines share one Go client", retryRows()) +
 		r.section("60 ms between nodes, 1 shard", regionRows()) +
 		r.section("9 nodes, each with 12 % of a core", nodeRows()) +
 		r.section("30 nodes with 60 shards, idle: CPU time in a second", largeClusterRows())
