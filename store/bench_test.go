@@ -250,7 +250,7 @@ func (n *countingWriter) Write(b []byte) (int, error) {
 // heap.
 func TestSizesMatchTheHeap(t *testing.T) {
 	const rows = 50_000
-	for _, kind := range []string{"data", "operations", "expiring"} {
+	for _, kind := range []string{"data", "operations", "writers", "expiring"} {
 		t.Run(kind, func(t *testing.T) {
 			m := started(t, identity(LastByte))
 			before := heap()
@@ -265,6 +265,9 @@ func TestSizesMatchTheHeap(t *testing.T) {
 				if kind == "operations" {
 					// A delete of an absent key leaves its idempotency row only.
 					*c = Command{Kind: CommandDelete, Key: c.Key, IdempotencyKey: fmt.Sprintf("request-%d", i)}
+				}
+				if kind == "writers" {
+					*c = del(string(c.Key)).by(1+i*0x9e3779b97f4a7c15, 1) // writers are in random order
 				}
 				entry = AppendEntry(entry[:0], Entry{Commands: commands})
 				if _, err := m.Apply(m.View().Index()+1, 1, entry); err != nil {

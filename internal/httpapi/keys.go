@@ -66,7 +66,11 @@ func writeReply(w http.ResponseWriter, req *kv.Request, p *kv.Reply) error {
 	}
 	if p.Code != "" {
 		writeReceipt(w, p.Receipt)
-		p.Problem().Write(w)
+		problem := p.Problem()
+		if req.IsRepeatable() && p.Code.IsTemporary() {
+			problem.Outcome = wire.Unknown // see problemFor
+		}
+		problem.Write(w)
 		return nil
 	}
 	writeSuccess(w.Header(), p, req)

@@ -19,6 +19,7 @@ import (
 const (
 	DataCheckInterval   = dataCheckInterval
 	HandlerPanicMessage = handlerPanicMessage
+	MaxIdempotencyBytes = maxIdempotencyBytes
 )
 
 type CertificateFunc = certificateFunc
