@@ -195,13 +195,18 @@ func newTransport(config Config) *http.Transport {
 	// Use only HTTP/1. With HTTP/2, when a connection dies, the transport may resend a write that
 	// was already executed.
 	protocols.SetHTTP1(true)
+	// The application's configuration may offer HTTP/2, and a node would accept that offer.
+	security := config.TLS.Clone()
+	if security != nil {
+		security.NextProtos = nil
+	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
 		defer cancel()
 		return config.Dial(ctx, address)
 	}
 	return &http.Transport{
-		TLSClientConfig: config.TLS,
+		TLSClientConfig: security,
 		DialContext:     dial,
 		Protocols:       protocols,
 		// values are transferred unchanged, so that Content-Length is the length of the value
