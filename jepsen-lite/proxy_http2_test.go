@@ -4,12 +4,16 @@ package jepsenlite
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
@@ -50,4 +54,48 @@ func TestHAProxySpeaksHTTP1Only(t *testing.T) {
 	if n, _ := conn.Read(answer); !strings.HasPrefix("HTTP/1.1 400 Bad", string(answer[:n])) {
 		t.Errorf("the HTTP/2 preface is answered by %q, want HTTP/1.1 400 or the end of the connection", answer[:n])
 	}
+}
+
+// TestHAProxyOffersNoHTTP2OverTLS checks both sides: HAProxy does not accept a client's offer of
+// HTTP/2, and makes no such offer to a node, which would accept it.
+func TestHAProxyOffersNoHTTP2OverTLS(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 20*time.Second)
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Protocol-Of-Node", r.Proto)
+	}))
+	node.EnableHTTP2 = true
+	node.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	node.StartTLS()
+	defer node.Close()
+
+	var block process.PortBlock
+	defer block.Close()
+	ports, err := block.Take(1)
+	check(t, err)
+	address := process.Loopback(ports[0])
+	file, authority := certificateFor(t, "127.0.0.1")
+	h := newHAProxy(t, newCluster(t, 3, 3))
+	h.SetEnv("KVORUM_LB_CERT="+file, "KVORUM_LB_TLS="+address, "KVORUM_LB_NODE="+node.Listener.Addr().String())
+	check(t, h.Replace("default-server check", "default-server check ssl verify none"))
+	check(t, h.Start())
+
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: authority}, ForceAttemptHTTP2: true}
+	defer transport.CloseIdleConnections()
+	check(t, cluster.WaitFor(ctx, "a reply of the node", func(ctx context.Context) error {
+		request, err := http.NewRequestWithContext(ctx, http.MethodPut, "https://"+address+"/v1/kv/k", nil)
+		check(t, err)
+		reply, err := transport.RoundTrip(request)
+		if err != nil {
+			return err
+		}
+		defer reply.Body.Close()
+		if reply.StatusCode != http.StatusOK {
+			return errors.New(reply.Status)
+		}
+		if ofNode := reply.Header.Get("Protocol-Of-Node"); reply.Proto != "HTTP/1.1" || ofNode != "HTTP/1.1" {
+			t.Errorf("HAProxy speaks %s with the client and %s with the node", reply.Proto, ofNode)
+		}
+		return nil
+	}))
 }

@@ -58,6 +58,7 @@ var errEvicted = errors.New("the connection was idle and made space for another"
 // All timestamps are values of the function now.
 type conn struct {
 	net.Conn
+	progress
 	server         *Server
 	connectionSlot connectionSlot // what the ConnectionLimiter knows about this connection
 
@@ -65,15 +66,13 @@ type conn struct {
 	maySend    atomic.Bool  // the client has a reply, and may still be sending
 	closed     atomic.Bool
 
+	needsHandshake bool // the connection uses TLS, and nothing has been read yet
+
 	expecting bool // waiting for a request, or for the rest of its head
 	head      head
 	refused   error // if set, Read and Write fail with this error
 
 	readDeadline atomic.Int64 // timestamp of the read deadline that net/http set; 0 if none
-	wholeRequest atomic.Bool  // net/http has read the request to its end
-	bodyBytes    atomic.Int64 // body bytes of this request, except those that arrived together with its head
-	bodySince    atomic.Int64 // timestamp of the first read of the body; 0 before that
-	writesSince  atomic.Int64 // timestamp of the start of the current Write; 0 if there is none
 	late         atomic.Bool  // the body did not come in time
 	givenUp      atomic.Bool  // the client was too slow, and its connection slot went to another connection
 
@@ -109,8 +108,18 @@ func (c *conn) expectRequest() {
 	}
 }
 
+func (c *conn) slot() *connectionSlot { return &c.connectionSlot }
+
 // waitingSince is when the connection began to wait for a request; 0 if it does not wait.
 func (c *conn) waitingSince() int64 { return max(c.waitsSince.Load(), 0) }
+
+func (c *conn) closeIfWaiting(since int64) bool {
+	if !c.waitsSince.CompareAndSwap(since, evicted) {
+		return false
+	}
+	_ = c.Conn.Close() // this makes its goroutine exit
+	return true
+}
 
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
@@ -118,6 +127,11 @@ func (c *conn) Read(p []byte) (int, error) {
 		return c.awaitDisconnect(p)
 	}
 	if c.refused != nil {
+		return 0, c.refused
+	}
+	if c.needsHandshake && c.handshake() == protocolHTTP2 {
+		c.refused = io.EOF // the server for HTTP/1.1 lets go of the connection without a reply
+		c.server.serveHTTP2(c)
 		return 0, c.refused
 	}
 	if !c.expecting && c.bodySince.Load() == 0 {
@@ -184,7 +198,7 @@ func (c *conn) readHead(got []byte) error {
 		c.refuse(tooManyLines)
 		return errTooManyLines
 	}
-	if !c.connectionSlot.holdHead(&c.head) {
+	if !c.connectionSlot.holdHead(c.head.memory()) {
 		c.refuseForNow(noMemory, got)
 		return errNoMemory
 	}
@@ -230,7 +244,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	err := c.Conn.SetReadDeadline(t)
 	// giveUp may have just expired the deadline, and the call above must not undo that
 	if c.givenUp.Load() && !t.IsZero() {
-		return c.Conn.SetReadDeadline(time.Unix(1, 0))
+		return c.Conn.SetReadDeadline(longAgo())
 	}
 	return err
 }
@@ -243,6 +257,11 @@ func (c *conn) Write(p []byte) (int, error) {
 	if !c.maySend.Load() {
 		c.maySend.Store(true)
 	}
+	return c.writeInTime(p)
+}
+
+// writeInTime writes with the handler's deadline, or else with the default deadline.
+func (c *conn) writeInTime(p []byte) (int, error) {
 	current := time.Now()
 	if !c.ownWriteDeadline.Load() && c.writeUntil.Sub(current) < writeTimeout/2 {
 		c.writeUntil = current.Add(writeTimeout)

@@ -19,8 +19,9 @@ import (
 const ConnectionMemory = 20 << 10
 
 // ConnectionLimiter limits the client connections to all servers of a process, so that enough files
-// and memory remain for the cluster's own work. Each connection occupies a connection slot. When
-// all slots are taken, idle connections are closed to make space for new ones.
+// and memory remain for the cluster's own work. Each connection occupies a connection slot, and so
+// does each stream of HTTP/2. When all slots are taken, idle connections are closed to make space
+// for new ones.
 type ConnectionLimiter struct {
 	limit  int
 	budget *budget.Budget
@@ -28,10 +29,11 @@ type ConnectionLimiter struct {
 
 	mu struct {
 		sync.Mutex
-		open    []*conn
-		short   []*conn // the open connections that may send only one short request, oldest first
+		open    []occupant
+		short   []occupant // the open connections that may send only one short request, oldest first
 		clients map[netip.Prefix]*client
 		ending  int // slow connections that have lost their slot but are not closed yet
+		http2   int // connections that speak HTTP/2
 		counts  Counts
 		// searched holds the time when a search for a connection to evict last failed. The key says
 		// whether the search was for a client with few connections.
@@ -40,7 +42,25 @@ type ConnectionLimiter struct {
 	}
 }
 
-// Counts are numbers of connections since the start.
+// occupant is what occupies a connection slot: a connection, or a stream of HTTP/2. The limiter
+// treats a stream like a connection that has a request under way. It calls these methods with its
+// lock held, so they must not wait for the client. Timestamps are values of the function now.
+type occupant interface {
+	slot() *connectionSlot
+	// waitingSince is when the occupant began to wait for a request; 0 if it does not wait.
+	waitingSince() int64
+	// closeIfWaiting closes the occupant if it has been waiting since the timestamp, and reports
+	// whether it did.
+	closeIfWaiting(since int64) bool
+	hasWholeRequest() bool
+	// slowSince returns the timestamp since which the request has been waiting for a slow client,
+	// or 0 if the client is not slow at the timestamp at.
+	slowSince(at int64) int64
+	// giveUp ends the wait for a slow client.
+	giveUp()
+}
+
+// Counts are numbers of connections since the start. A stream of HTTP/2 counts as a connection.
 type Counts struct {
 	Open int // at the moment
 	// Evicted counts the connections that were closed to make space, because they were idle or
@@ -59,11 +79,13 @@ type client struct {
 // belongs to no limiter and imposes no limits.
 type connectionSlot struct {
 	in     *ConnectionLimiter
+	server *Server
 	client *client
 	from   netip.Prefix
 	index  int // in ConnectionLimiter.mu.open
 	memory *budget.Holder
 	head   int64 // the part of memory, in bytes, that is held for the current request's head
+	http2  bool  // memory includes http2Memory
 	left   bool
 	slow   bool // the slot was taken away because the client was slow
 	short  bool // the slot allows only one short request; constant after enter
@@ -81,6 +103,10 @@ const (
 	// Up to 1/8 of the slots are granted even if the memory budget is used up, so that health
 	// checks get through.
 	freeDivisor = 8
+
+	// At most 1/8 of the limit may be connections that speak HTTP/2, because they need more memory
+	// than the limit allows for. Further clients get HTTP/1.1.
+	http2Divisor = 8
 )
 
 // NewConnectionLimiter allows this number of connections. Their memory is taken from the budget,
@@ -106,10 +132,10 @@ func (p *ConnectionLimiter) Counts() Counts {
 	return counts
 }
 
-// enter assigns a slot to a new connection, evicting another connection if necessary. It reports
-// false if no slot can be found.
-func (p *ConnectionLimiter) enter(c *conn) bool {
-	from := addressOf(c)
+// enter assigns a slot to the connection on, or to one of its streams, evicting another occupant if
+// necessary. It reports false if no slot can be found.
+func (p *ConnectionLimiter) enter(c occupant, on *conn) bool {
+	from := addressOf(on)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	who := p.mu.clients[from]
@@ -117,7 +143,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 		who = &client{}
 	}
 	memory, short := p.budget.Holder(), false
-	if !p.spaceFor(who) || (!memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeDivisor) {
+	if !p.spaceFor(who) || (!memory.Take(on.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeDivisor) {
 		memory.Close()
 		if memory = p.evict(who); memory == nil {
 			memory, short = p.enterForShortRequest(), true
@@ -128,8 +154,9 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 			return false
 		}
 	}
-	c.connectionSlot = connectionSlot{
+	*c.slot() = connectionSlot{
 		in:     p,
+		server: on.server,
 		client: who,
 		from:   from,
 		memory: memory,
@@ -174,7 +201,7 @@ func (p *ConnectionLimiter) makeSpace() {
 // who stands for a client without connections.
 func (p *ConnectionLimiter) evict(who *client) *budget.Holder {
 	for range 3 { // retry, because a request may arrive on the victim just before it is closed
-		victim, since := p.longest(who, (*conn).waitingSince)
+		victim, since := p.longest(who, occupant.waitingSince)
 		if victim == nil {
 			return p.evictSlow(who)
 		}
@@ -187,19 +214,18 @@ func (p *ConnectionLimiter) evict(who *client) *budget.Holder {
 
 // endIdle closes a connection that has been idle since the given timestamp, and returns its memory.
 // It returns nil if a request has arrived in the meantime.
-func (p *ConnectionLimiter) endIdle(victim *conn, since int64) *budget.Holder {
-	if !victim.waitsSince.CompareAndSwap(since, evicted) {
+func (p *ConnectionLimiter) endIdle(victim occupant, since int64) *budget.Holder {
+	if !victim.closeIfWaiting(since) {
 		return nil
 	}
-	_ = victim.Conn.Close() // this makes its goroutine exit
 	p.mu.counts.Evicted++
 	p.logSometimes("no connection slot is left: idle connections make space for new ones")
-	return victim.connectionSlot.leave()
+	return victim.slot().leave()
 }
 
 func (p *ConnectionLimiter) evictSlow(who *client) *budget.Holder {
 	at := now()
-	victim, _ := p.longest(who, func(c *conn) int64 { return c.slowSince(at) })
+	victim, _ := p.longest(who, func(c occupant) int64 { return c.slowSince(at) })
 	if victim == nil {
 		p.mu.searched[who == nil || p.hasFew(who)] = time.Now()
 		return nil
@@ -209,16 +235,16 @@ func (p *ConnectionLimiter) evictSlow(who *client) *budget.Holder {
 
 // endSlow ends a request that is waiting for its slow client, and returns the connection's memory.
 // It returns nil if too many such connections are still closing.
-func (p *ConnectionLimiter) endSlow(victim *conn) *budget.Holder {
+func (p *ConnectionLimiter) endSlow(victim occupant) *budget.Holder {
 	if p.mu.ending >= max(1, p.limit/leavingDivisor) {
 		return nil
 	}
 	victim.giveUp()
-	victim.connectionSlot.slow = true
+	victim.slot().slow = true
 	p.mu.ending++
 	p.mu.counts.Evicted++
 	p.logSometimes("no connection slot is left: slow clients make space for new ones")
-	return victim.connectionSlot.leave()
+	return victim.slot().leave()
 }
 
 const (
@@ -232,11 +258,11 @@ const (
 // the most connections, and then the connection that has been in some state the longest. The
 // function since returns when a connection entered that state, or 0 if it is not in the state.
 // Among many connections, longest first tries a random sample.
-func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found *conn, began int64) {
+func (p *ConnectionLimiter) longest(who *client, since func(occupant) int64) (found occupant, began int64) {
 	open := p.mu.open
-	consider := func(c *conn) {
-		if c.connectionSlot.short ||
-			(who != nil && c.connectionSlot.client != who && c.connectionSlot.client.connections <= who.connections) {
+	consider := func(c occupant) {
+		if c.slot().short ||
+			(who != nil && c.slot().client != who && c.slot().client.connections <= who.connections) {
 			return
 		}
 		at := since(c)
@@ -245,7 +271,7 @@ func (p *ConnectionLimiter) longest(who *client, since func(*conn) int64) (found
 		}
 		more := 1
 		if found != nil {
-			more = cmp.Compare(c.connectionSlot.client.connections, found.connectionSlot.client.connections)
+			more = cmp.Compare(c.slot().client.connections, found.slot().client.connections)
 		}
 		if more > 0 || (more == 0 && at < began) {
 			found, began = c, at
@@ -269,8 +295,8 @@ func (p *ConnectionLimiter) endWaiting(s *Server) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.mu.open {
-		if since := c.waitsSince.Load(); c.server == s && since > 0 && c.waitsSince.CompareAndSwap(since, evicted) {
-			_ = c.Conn.Close() // its goroutine then exits and releases the slot
+		if since := c.waitingSince(); c.slot().server == s && since > 0 {
+			c.closeIfWaiting(since) // its goroutine then exits and releases the slot
 		}
 	}
 }
@@ -294,13 +320,17 @@ func (slot *connectionSlot) leave() *budget.Holder {
 		slot.in.mu.short = slices.Delete(slot.in.mu.short, i, i+1)
 	}
 	last := open[len(open)-1]
-	open[slot.index], last.connectionSlot.index = last, slot.index
+	open[slot.index], last.slot().index = last, slot.index
 	open[len(open)-1] = nil
 	slot.in.mu.open = open[:len(open)-1]
 	if slot.client.connections--; slot.client.connections == 0 {
 		delete(slot.in.mu.clients, slot.from)
 	}
 	slot.memory.Give(slot.head)
+	if slot.http2 {
+		slot.in.mu.http2--
+		slot.memory.Give(http2Memory)
+	}
 	return slot.memory
 }
 
@@ -318,10 +348,25 @@ func (slot *connectionSlot) release() {
 	}
 }
 
-// holdHead takes the memory for a request's head from the budget. It reports false if the budget
-// has no room.
-func (slot *connectionSlot) holdHead(h *head) bool {
-	need := h.memory()
+// allowHTTP2 takes the additional memory that a connection needs for HTTP/2. It reports false if
+// the connection has to speak HTTP/1.1.
+func (slot *connectionSlot) allowHTTP2() bool {
+	if slot.in == nil {
+		return true
+	}
+	slot.in.mu.Lock()
+	defer slot.in.mu.Unlock()
+	if slot.left || slot.short || slot.in.mu.http2 >= slot.in.limit/http2Divisor || !slot.memory.Take(http2Memory) {
+		return false
+	}
+	slot.in.mu.http2++
+	slot.http2 = true
+	return true
+}
+
+// holdHead makes sure that need bytes are taken from the budget for a request's head. It reports
+// false if the budget has no room.
+func (slot *connectionSlot) holdHead(need int64) bool {
 	if need <= slot.head || slot.in == nil {
 		return true
 	}

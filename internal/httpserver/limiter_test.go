@@ -113,7 +113,7 @@ func TestOneAddressLeavesSlots(t *testing.T) {
 		c := &conn{server: new(Server), Conn: strangerConn{from: from, closed: closed[from]}}
 		c.waitsSince.Store(waitsSince)
 		c.wholeRequest.Store(waitsSince == busy)
-		return slots.enter(c)
+		return slots.enter(c, c)
 	}
 	for enter("10.0.0.1", busy) {
 	}
@@ -144,7 +144,7 @@ func TestGreedyClientEndsItsOwn(t *testing.T) {
 		}
 		c.waitsSince.Store(waitsSince)
 		c.wholeRequest.Store(waitsSince == busy)
-		return slots.enter(c)
+		return slots.enter(c, c)
 	}
 	enter(0, 1)
 	for enter(1, busy) {
@@ -254,7 +254,7 @@ func count(p *ConnectionLimiter, holds func(*conn) bool) (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.mu.open {
-		if holds(c) {
+		if holds(c.(*conn)) {
 			n++
 		}
 	}
@@ -332,7 +332,7 @@ func TestStopEndsWhoeverWaits(t *testing.T) {
 	for i, c := range []*conn{{server: s}, {server: s}, {server: other}} {
 		c.Conn = strangerConn{from: "10.0.0.1", closed: &closed[i]}
 		c.waitsSince.Store(int64(i)) // the first is busy
-		slots.enter(c)
+		slots.enter(c, c)
 	}
 	slots.endWaiting(s)
 	if closed != [3]int{0, 1, 0} {

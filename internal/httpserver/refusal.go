@@ -24,46 +24,69 @@ const (
 	tooManyLines refusal = iota
 	noMemory
 	noConnectionSlot
+	noSlotForLongRequest
+	wrongLength
 	speaksTLS
 	speaksNoTLS
 )
 
-func (r refusal) reply() []byte {
+func (r refusal) problem() wire.Problem {
 	switch r {
 	case tooManyLines:
-		return problem(http.StatusRequestHeaderFieldsTooLarge, wire.CodeInvalidRequest,
+		return newProblem(http.StatusRequestHeaderFieldsTooLarge, wire.CodeInvalidRequest,
 			fmt.Sprintf("the request has more than %d header lines: send fewer", maxHeaderLines-1))
 	case noMemory:
-		return problem(http.StatusTooManyRequests, wire.CodeOverloaded,
+		return newProblem(http.StatusTooManyRequests, wire.CodeOverloaded,
 			"the memory for requests in flight is used up: try again later")
+	case noSlotForLongRequest:
+		return newProblem(http.StatusServiceUnavailable, wire.CodeOverloaded, "all connections of this node "+
+			"for large requests and for watches are in use: try again later, or another node")
+	case wrongLength:
+		return newProblem(http.StatusBadRequest, wire.CodeInvalidRequest,
+			"Content-Length is not the length of the body")
 	case speaksTLS:
-		return problem(http.StatusBadRequest, wire.CodeInvalidRequest,
+		return newProblem(http.StatusBadRequest, wire.CodeInvalidRequest,
 			"this port does not speak TLS: use http:// instead of https://")
 	case speaksNoTLS:
-		return problem(http.StatusBadRequest, wire.CodeInvalidRequest,
+		return newProblem(http.StatusBadRequest, wire.CodeInvalidRequest,
 			"this port speaks TLS only: use https:// instead of http://")
 	default:
-		return problem(http.StatusServiceUnavailable, wire.CodeOverloaded,
+		return newProblem(http.StatusServiceUnavailable, wire.CodeOverloaded,
 			"all connections of this node are in use: try again later, or another node")
 	}
 }
 
-// problem formats a complete reply, after which the connection is closed.
-func problem(status int, code wire.Code, detail string) []byte {
+func newProblem(status int, code wire.Code, detail string) wire.Problem {
 	p := wire.NewProblem(code, detail)
 	p.Status = status
+	return p
+}
+
+// write sends the refusal as the reply of a handler. An EventSource gets no reply if the reason is
+// temporary: see refuseForNow.
+func (r refusal) write(w http.ResponseWriter, request *http.Request) {
+	p := r.problem()
+	if p.Code == wire.CodeOverloaded && wire.IsOfEventSource(request) {
+		panic(http.ErrAbortHandler)
+	}
+	p.Write(w)
+}
+
+// reply formats a complete reply in HTTP/1.1, after which the connection is closed.
+func (r refusal) reply() []byte {
+	p := r.problem()
 	body, err := json.Marshal(p)
 	if err != nil {
 		panic(err) // a struct of strings and numbers
 	}
 	retry := ""
-	if after := wire.Codes[code].RetryAfter; after > 0 {
+	if after := wire.Codes[p.Code].RetryAfter; after > 0 {
 		retry = fmt.Sprintf("Retry-After: %d\r\n", after)
 	}
 	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nDate: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n%s: %s\r\n"+
 		"%sConnection: close\r\n\r\n%s",
-		status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat), wire.ContentTypeProblem, len(body),
-		wire.HeaderOutcome, p.Outcome, retry, body)
+		p.Status, http.StatusText(p.Status), time.Now().UTC().Format(http.TimeFormat), wire.ContentTypeProblem,
+		len(body), wire.HeaderOutcome, p.Outcome, retry, body)
 }
 
 // refuse replies to a request whose head is not read to its end.

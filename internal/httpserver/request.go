@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// withRequestChecks adds the checks that net/http leaves to handlers. It refuses HTTP/2, and stops
-// waiting for a body that the handler never asked for.
+// withRequestChecks adds the checks that net/http leaves to handlers. It refuses HTTP/2 that was
+// not agreed in a TLS handshake, and stops waiting for a body that the handler never asked for.
 func withRequestChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if tooLongForSlot(w, r) {
@@ -18,7 +18,8 @@ func withRequestChecks(next http.Handler) http.Handler {
 		_, expects := r.Header["Expect"]
 		switch {
 		case r.ProtoMajor > 1: // the connection preface of HTTP/2
-			p := wire.NewProblem(wire.CodeInvalidRequest, "this port speaks HTTP/1.1 only")
+			p := wire.NewProblem(wire.CodeInvalidRequest,
+				"this connection speaks HTTP/1.1 only: HTTP/2 must be agreed in a TLS handshake")
 			p.Status = http.StatusHTTPVersionNotSupported
 			p.Write(w)
 		case expects || r.ContentLength < 0:

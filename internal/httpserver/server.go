@@ -3,10 +3,13 @@
 // lets a client that is still sending read its reply before the connection is closed.
 //
 // It works by wrapping each net.Conn (see type conn), and by using the ConnState hook, through
-// which net/http reports when a request begins and ends.
+// which net/http reports when a request begins and ends. A connection on which TLS has agreed on
+// HTTP/2 is passed to a second server (see type http2Conn), where the same limits apply to each
+// stream (see type stream).
 package httpserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +17,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -38,21 +42,22 @@ type Options struct {
 // maxHeaderBytes limits the head of one request, including its first line.
 const maxHeaderBytes = 64 << 10
 
-// Server serves HTTP/1.1. Its goroutines, one for each connection, end with Shutdown or Close.
+// Server serves HTTP/1.1, and over TLS also HTTP/2. Its goroutines end with Shutdown or Close.
 type Server struct {
 	http    http.Server
+	http2   *http.Server
 	tls     *tls.Config // nil: without TLS
 	limiter *ConnectionLimiter
 	linger  lingeringConns
 	last    lastRequests
-	cancel  context.CancelFunc // cancels the contexts of all requests
-	invalid error              // what is wrong with the Options
+	// refusing counts the streams that have no slot and are being told so.
+	refusing atomic.Int64
+	cancel   context.CancelFunc // cancels the contexts of all requests
+	invalid  error              // what is wrong with the Options
 }
 
 // New makes a server; Serve starts it.
 func New(o Options) *Server {
-	// HTTP/1.1 only: a reused HTTP/2 connection that dies can make clients run one PUT several
-	// times.
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	requests, cancel := context.WithCancel(context.Background())
@@ -73,8 +78,9 @@ func New(o Options) *Server {
 		ConnContext:                  connContext,
 		ConnState:                    func(c net.Conn, state http.ConnState) { c.(*conn).enter(state) },
 	}
+	s.http2 = newHTTP2Server(s.last.handler(withStreamLimits(o.Handler)), &s.http)
 	if o.Certificate != nil {
-		s.tls = &tls.Config{GetCertificate: o.Certificate, NextProtos: []string{"http/1.1"}}
+		s.tls = newTLSConfig(o.Certificate)
 	}
 	return s
 }
@@ -108,7 +114,10 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		silent := time.AfterFunc(time.Second, func() { s.limiter.endWaiting(s) })
 		defer silent.Stop()
 	}
-	if err := s.http.Shutdown(ctx); err != nil {
+	// Both at once, because the functions of OnShutdown also end the streams of HTTP/2.
+	http2Ended := make(chan error, 1)
+	go func() { http2Ended <- s.http2.Shutdown(ctx) }()
+	if err := cmp.Or(s.http.Shutdown(ctx), <-http2Ended); err != nil {
 		return err
 	}
 	s.linger.wait()
@@ -121,8 +130,8 @@ func (s *Server) OnShutdown(f func()) { s.http.RegisterOnShutdown(f) }
 
 // Close closes all connections at once, and cancels their requests.
 func (s *Server) Close() error {
-	s.linger.stop(time.Unix(1, 0))
-	err := s.http.Close()
+	s.linger.stop(longAgo())
+	err := errors.Join(s.http.Close(), s.http2.Close())
 	s.cancel() // net/http does not notice a closed connection while the request has unread data
 	s.linger.wait()
 	return err
@@ -150,10 +159,10 @@ func (l listener) Accept() (net.Conn, error) {
 		}
 		c := &conn{Conn: inner, server: l.server}
 		if l.server.tls != nil {
-			c.Conn = newTLSConn(inner, l.server.tls)
+			c.Conn, c.needsHandshake = newTLSConn(inner, l.server.tls), true
 		}
 		c.expectRequest()
-		if l.server.limiter == nil || l.server.limiter.enter(c) {
+		if l.server.limiter == nil || l.server.limiter.enter(c, c) {
 			return c, nil
 		}
 		c.refuseWithoutSlot()

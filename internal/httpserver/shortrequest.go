@@ -36,7 +36,7 @@ func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
 				return memory
 			}
 		}
-		if !c.wholeRequest.Load() || c.slowSince(now()) > 0 {
+		if !c.hasWholeRequest() || c.slowSince(now()) > 0 {
 			return p.endSlow(c)
 		}
 	}
@@ -61,15 +61,13 @@ func tooLongForSlot(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	w.Header()["Connection"] = []string{"close"}
-	if r.ContentLength <= shortBody && r.URL.Path != wire.PathWatch { // a watch has no end
+	if isShort(r) {
 		return false
 	}
-	if wire.IsOfEventSource(r) {
-		panic(http.ErrAbortHandler) // no reply: see refuseForNow
-	}
-	p := wire.NewProblem(wire.CodeOverloaded,
-		"all connections of this node for large requests and for watches are in use: try again later, or another node")
-	p.Status = http.StatusServiceUnavailable
-	p.Write(w)
+	noSlotForLongRequest.write(w, r)
 	return true
+}
+
+func isShort(r *http.Request) bool {
+	return r.ContentLength <= shortBody && r.URL.Path != wire.PathWatch // a watch has no end
 }

@@ -2,9 +2,11 @@ package httpserver
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -17,6 +19,39 @@ func (s *Server) connectionMemory() int64 {
 		return ConnectionMemory + tlsMemory
 	}
 	return ConnectionMemory
+}
+
+// The names of the protocols in a TLS handshake.
+const (
+	protocolHTTP1 = "http/1.1"
+	protocolHTTP2 = "h2"
+)
+
+// slotKey is the key of the *connectionSlot in the context of a TLS handshake.
+type slotKey struct{}
+
+// newTLSConfig agrees on HTTP/2 with each client that offers it, if the limiter has room for that.
+func newTLSConfig(certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tls.Config {
+	http1 := &tls.Config{GetCertificate: certificate, NextProtos: []string{protocolHTTP1}}
+	http2 := &tls.Config{GetCertificate: certificate, NextProtos: []string{protocolHTTP2}}
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		slot := hello.Context().Value(slotKey{}).(*connectionSlot)
+		if slices.Contains(hello.SupportedProtos, protocolHTTP2) && slot.allowHTTP2() {
+			return http2, nil
+		}
+		return http1, nil
+	}}
+}
+
+// handshake runs the TLS handshake, and returns the protocol that was agreed. If the handshake
+// fails, it returns "", and the next Read returns the error.
+func (c *conn) handshake() string {
+	c.needsHandshake = false
+	secured := c.Conn.(tlsConn)
+	if secured.HandshakeContext(context.WithValue(context.Background(), slotKey{}, &c.connectionSlot)) != nil {
+		return ""
+	}
+	return secured.ConnectionState().NegotiatedProtocol
 }
 
 // tlsConn is a TLS connection whose Close does not block. tls.Conn.Close would first send a

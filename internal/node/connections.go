@@ -72,7 +72,8 @@ func registerConnections(registerer prometheus.Registerer, limiter *httpserver.C
 		registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help},
 			func() float64 { return float64(value(limiter.Counts())) }))
 	}
-	gauge("kvorum_client_connections", "Open connections of clients.", func() int { return limiter.Counts().Open })
+	gauge("kvorum_client_connections", "Open connections of clients, and streams of HTTP/2.",
+		func() int { return limiter.Counts().Open })
 	gauge("kvorum_client_connections_limit", "Upper limit of kvorum_client_connections. At the limit, "+
 		"idle connections are closed to make space for new ones.", limiter.Limit)
 	counter("kvorum_client_connections_evicted_total",

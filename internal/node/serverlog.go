@@ -19,7 +19,7 @@ type serverLog struct{ to *slog.Logger }
 // Write implements io.Writer.
 func (l serverLog) Write(text []byte) (int, error) {
 	line := bytes.TrimSpace(text)
-	if bytes.HasPrefix(line, []byte("http: panic serving")) {
+	if bytes.HasPrefix(line, []byte("http: panic serving")) || bytes.HasPrefix(line, []byte("http2: panic serving")) {
 		l.to.Error(handlerPanicMessage, "message", string(line))
 	} else {
 		l.to.Debug("http", "message", string(line))
