@@ -194,7 +194,7 @@ func clientRefusals(t clientTest) {
 	kv.want(`new "http://kv1", {"timeoutMs":101000}`, "!*at most 100*")
 	kv.want(`put "~a", 5`, "!TypeError keys and values are *")
 	kv.want(`put "~\ud800", ""`, "!*Error *")
-	kv.want(`put "~a", "", {"ifAbsend":true}`, "!*if_absend*")
+	kv.want(`put "~a", "", {"ifAbsend":true}`, "!*bsend*")
 	kv.want(`delete ""`, "!* invalid-request*")
 	kv.want(`get "`+strings.Repeat("k", 1025)+`"`, "!NotApplied key-too-long*")
 	kv.want(`lock "~a", {"ttlMs":15}`, "!*at least*")

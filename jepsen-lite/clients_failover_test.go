@@ -35,6 +35,9 @@ func clientsSurviveFailover(t *testing.T, c securedCluster, drivers []*clientDri
 		load.repeat(counter.increment)
 		load.repeat(func() error { return registers.readAndWrite(kv, number) })
 		load.repeat(func() error { return section.enterFrom(kv) })
+		if driver.name == "node" || driver.name == "chromium" {
+			load.repeat(incrementsAtOnce(kv))
+		}
 	}
 	load.repeat(func() error { return section.enterFromGo(t, c) })
 	ctx := within(t, 10*time.Minute)
@@ -129,7 +132,11 @@ func (c *watchedCounter) increment() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls++
-	if event := c.watch.call("next"); !strings.HasPrefix(event, fmt.Sprintf("put %s=%d@", c.key, c.calls)) {
+	event := c.watch.call("next")
+	for strings.HasPrefix(event, "stale") || strings.HasPrefix(event, "ready") { // a failover may be slow
+		event = c.watch.call("next")
+	}
+	if !strings.HasPrefix(event, fmt.Sprintf("put %s=%d@", c.key, c.calls)) {
 		return fmt.Errorf("event %d of %s is %s", c.calls, c.key, event)
 	}
 	return nil

@@ -30,7 +30,7 @@ func (t clientTest) proxy(steps ...proxyStep) string {
 	var requests atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		step := passOn
-		if r.Method != http.MethodOptions {
+		if r.Method != http.MethodOptions && r.URL.Path != "/v1/cluster/table" {
 			step = steps[min(int(requests.Add(1)), len(steps))-1]
 		}
 		step(w, r, node)
@@ -120,15 +120,16 @@ func clientLostReplies(t clientTest) {
 	lossy := func() remote { return t.connect(t.proxy(loseReply), t.proxy(loseReply, passOn)) }
 	lossy().want(`put "~a", "0", {"ifAbsent":true}`, "%")
 	lossy().want(`increment "~a"`, "1")
-	lossy().want(`transact {"then":[{"op":"increment","key":"~a"},{"op":"increment","key":"~b"}]}`, "true null")
+	lossy().want(`transact {"then":[{"op":"increment","key":"~a"},{"op":"increment","key":"~b"}]}`,
+		"true [~a=2@% ~b=1@%]")
 	lossy().want(`transact {"then":[{"op":"get","key":"~a"}]}`, "true [~a=2@%]")
 	key := t.connect(t.proxy(loseReply, refuseWith("disk-full"))).want(`increment "~a"`, "!UnknownOutcome * #*")
-	lossy().want(`increment "~a", {"idempotencyKey":"`+key+`"}`, "3")
+	lossy().want(`increment "~a", {"writeId":"`+key+`"}`, "3")
 	lossy().want(`delete "~a"`, "true")
 
 	// This shows that the checks above can fail: without its key, an increment counts twice.
 	withoutKey := func(w http.ResponseWriter, r *http.Request, node http.Handler) {
-		r.Header.Del(wire.HeaderIdempotencyKey)
+		r.Header.Del(wire.HeaderWriteID)
 		loseReply(w, r, node)
 	}
 	if t.connect(t.proxy(withoutKey, withoutKey, passOn)).want(`increment "~a"`, "%") == "1" {
@@ -210,7 +211,7 @@ func clientCutWatch(t clientTest) {
 		options, first, want string
 	}{
 		{"", sentPut, "put,reset,ready"},
-		{"", sentReady, "ready,put x=@1 #second,reset,ready"},
+		{"", sentReady, "ready,put x=@1 #second,stale,reset,ready"},
 		{"", sentReady + gap, "ready,reset,ready"},
 		{`,"fromNow":true`, sentReady + gap, "ready,!NotApplied watch-gap"},
 	} {
@@ -226,6 +227,8 @@ func clientCutWatch(t clientTest) {
 	outage := t.proxy(stream(sentReady), down, down, down, down, down, down, down, down, resume)
 	watch := t.connectWith("", 1500*time.Millisecond, outage).open(`watch {"prefix":"~"}`)
 	watch.want("next", "ready #first")
+	watch.want("next", "stale*")
+	watch.want("next", "ready*")
 	watch.want("next", "put x=@1 #second")
 	watch.want("close", "null")
 }

@@ -11,7 +11,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 OUT = Path(sys.argv[1])
 PACKAGED = """*.md LICENSE docs/**/* examples/**/* client/**/example* haproxy/**/* client/wire/openapi.yaml
-    client/js/kvorum.js client/js/types.d.ts
+    client/js/kvorum.js client/js/src/* client/js/types.d.ts
     deploy/kvorum.service deploy/observe/* deploy/kubernetes/*.yaml"""
 RELATIVE_LINK = re.compile(r"\[([^][]*)\]\(([^)#:\s]+)(#[^)]*)?\)")
 

@@ -1,5 +1,6 @@
 // A shared worker that keeps a copy of some keys, and sends it to all tabs. Its name is the URL of
-// the watch. A browser opens at most six connections to a server, so tabs must share one.
+// the watch. Without HTTP/2, a browser opens at most six connections to a server, so tabs must share
+// one watch.
 
 const restartPause = 3000 // ms
 const tabs = []

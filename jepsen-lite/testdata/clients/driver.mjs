@@ -21,6 +21,7 @@ function show(value) {
   }
   if (Array.isArray(value)) return `[${value.map(show).join(' ')}]`
   if ('succeeded' in value) return `${value.succeeded} ${show(value.results)}`
+  if (value.kind === 'stale') return `stale #${value.id}`
   if (value.kind) {
     return [value.kind, value.item, value.previous, `#${value.id}`].filter(Boolean).map(show).join(' ')
   }
@@ -61,6 +62,11 @@ async function execute({ id, target, method, args }) {
     objects.set(id, await constructors[method](objects.get(target), ...args))
     return id
   }
+  if (method === 'incrementAtOnce') {
+    const [key, length] = args
+    const sums = await Promise.all(Array.from({ length }, () => objects.get(target).increment(key)))
+    return show(sums.map(Number).sort((a, b) => a - b))
+  }
   const result = await objects.get(target)[method](...args)
   if (method !== 'list') return show(result)
   const items = []
@@ -79,7 +85,7 @@ function setUndefined(object) {
 
 export function answer(line) {
   return execute(setUndefined(JSON.parse(line, decode))).catch(error => {
-    const field = error.idempotencyKey ?? error.revision
+    const field = error.writeId ?? error.revision
     return `!${error.name} ${error.message}${field === undefined ? '' : ` #${field}`}`
   })
 }
