@@ -87,7 +87,7 @@ install_packages() {
 	for need in include/stdio.h:libc6-dev share/dict/words:wamerican share/fonts/truetype/dejavu:fonts-dejavu-core; do
 		[ -e "/usr/${need%:*}" ] || missing+=("${need#*:}")
 	done
-	for need in httpx mypy pip setuptools wheel; do
+	for need in httptools mypy pip setuptools wheel; do
 		[ -e "/usr/lib/python3/dist-packages/$need" ] || missing+=("python3-$need")
 	done
 	{ docker compose version || command -v docker-compose; } &>/dev/null || missing+=(docker-compose)

@@ -107,7 +107,7 @@ func clientBytes(t clientTest) {
 		}
 	}
 	kv.want(`transact {"then":[{"op":"put","key":"..","value":"dots"}]}`, "true *")
-	if t.driver.name == "python" {
+	if t.inPython() {
 		kv.want(`get ".."`, "..=dots@%")
 	} else {
 		kv.want(`get ".."`, "!TypeError *use a transaction")
@@ -133,7 +133,7 @@ func clientNumbers(t clientTest) {
 	}
 	kv.want(`transact {"compare":[{"key":"~b","revision":`+revision+`}],"then":[{"op":"get","key":"~c"}]}`,
 		"true [null]")
-	if t.driver.name != "python" {
+	if !t.inPython() {
 		kv.want(`increment "~b", {"by":9007199254740993}`, "!RangeError *use a bigint")
 		kv.want(`increment "~b", 5`, "!TypeError *")
 	}
@@ -198,7 +198,7 @@ func clientRefusals(t clientTest) {
 	kv.want(`delete ""`, "!* invalid-request*")
 	kv.want(`get "`+strings.Repeat("k", 1025)+`"`, "!NotApplied key-too-long*")
 	kv.want(`lock "~a", {"ttlMs":15}`, "!*at least*")
-	if t.driver.name != "python" {
+	if !t.inPython() {
 		for _, call := range []string{
 			`expire "~a", 5000`, `expire "~a", "2200-01-01T00:00:00Z"`, `put "~a", "", "2200-01-01T00:00:00Z"`,
 			`list "~", 5`, `lock "~a", 5000`, `transact []`, `watch "~"`,

@@ -35,9 +35,7 @@ func clientsSurviveFailover(t *testing.T, c securedCluster, drivers []*clientDri
 		load.repeat(counter.increment)
 		load.repeat(func() error { return registers.readAndWrite(kv, number) })
 		load.repeat(func() error { return section.enterFrom(kv) })
-		if driver.name == "node" || driver.name == "chromium" {
-			load.repeat(incrementsAtOnce(kv))
-		}
+		load.repeat(incrementsAtOnce(kv))
 	}
 	load.repeat(func() error { return section.enterFromGo(t, c) })
 	ctx := within(t, 10*time.Minute)

@@ -163,7 +163,7 @@ func clientFrozenEndpoint(t clientTest) {
 	watch.want("next", "put *")
 	watch.want("close", "null")
 	both.Wait()
-	if t.driver.name != "python" {
+	if !t.inPython() {
 		kv := t.connect(t.proxy(freeze))
 		kv.want(`put "~a", "", {"signal":"0"}`, "!NotApplied aborted*")
 		kv.want(`put "~a", "", {"signal":"100"}`, "!UnknownOutcome aborted*")
@@ -291,7 +291,7 @@ func clientFailedAcquire(t clientTest) {
 	}
 	afterCreation(replyWith(200, "", "")).want(`lock "~a", {"ttlMs":3600000}`, "!UnknownOutcome *")
 	t.connect().await(`get "~lock:a"`, "null")
-	if t.driver.name != "python" {
+	if !t.inPython() {
 		afterCreation(freeze).want(`lock "~b", {"signal":"1000"}`, "!LockHeld *")
 	}
 }

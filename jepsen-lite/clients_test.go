@@ -20,33 +20,21 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
-// debianPython finds the modules of Debian's packages. Another python3 in PATH may not.
-const debianPython = "/usr/bin/python3"
-
 // TestClients tests client/python and client/js against three nodes with TLS and tokens.
 func TestClients(t *testing.T) {
 	files := httptest.NewServer(http.FileServer(http.Dir("..")))
 	t.Cleanup(files.Close)
 	c := startSecuredCluster(t, "--allowed-hosts="+files.Listener.Addr().String())
-	python := c.command(t, c.Token(), debianPython, "-B", "testdata/clients/driver.py")
-	python.Env = append(python.Env, "PYTHONPATH=../client/python")
 	drivers := []*clientDriver{
-		startProcessDriver(t, "python", python),
+		startProcessDriver(t, "python", c.python(t, "testdata/clients/driver.py")),
+		startProcessDriver(t, "asyncio", c.python(t, "testdata/clients/driver.py", "asyncio")),
 		startProcessDriver(t, "node", c.command(t, c.Token(), "node", "testdata/clients/driver.mjs")),
 		startBrowserDriver(t, files.URL),
 	}
 	check(t, c.goClient.PrepareRestore(t.Context(), wire.MaxBaseRevision)) // for the largest revisions
 	var examples sync.WaitGroup
 	examples.Go(func() { t.Run("examples", func(t *testing.T) { installedExamplesRun(t, c) }) })
-	examples.Go(func() {
-		t.Run("python-fork", func(t *testing.T) {
-			program := c.command(t, c.Token(), debianPython, "-B", "testdata/clients/fork.py")
-			program.Env = append(program.Env, "PYTHONPATH=../client/python")
-			if output, err := program.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, output)
-			}
-		})
-	})
+	examples.Go(func() { t.Run("python-only", func(t *testing.T) { pythonTestsPass(t, c) }) })
 	runClientTests(t, c, drivers, map[string]func(clientTest){
 		"keys":           clientKeys,
 		"bytes":          clientBytes,

@@ -21,7 +21,7 @@ def order(kv: kvorum.Client, session: str, product: str) -> str:
     user = kv.get(f"shop:session:{session}")
     if user is None:
         return "sign in first"
-    if kv.increment(f"shop:rate:{session}", ttl=60) > 2:
+    if kv.increment(f"shop:rate:{session}", ttl=timedelta(minutes=1)) > 2:
         return "only two orders a minute"
     kv.put(f"shop:order:{user.text}:{product}", product)
     return "ordered"

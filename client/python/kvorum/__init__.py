@@ -1,13 +1,21 @@
-"""Client of kvorum, a linearizable key-value store. Begin with Client."""
+"""Client of kvorum, a linearizable key-value store. Begin with Client, or with AsyncClient for asyncio."""
 
+from ._async_client import AsyncClient
+from ._batch import BatchResult
 from ._client import Client
-from ._data import Item
-from ._errors import ConditionFailed, KvorumError, LockHeld, LockLost, NotApplied, UnknownOutcome
-from ._lock import Lock
-from ._transaction import Compare, Delete, Expire, Get, Increment, Operation, Put, TransactionResult
-from ._watch import Event, Watch
+from ._errors import ConditionFailed, KvorumError, LockHeld, LockLost, NotApplied, UnknownOutcome, ValueNotKept
+from ._events import Event
+from ._item import Item
+from ._lock import AsyncLock, Lock
+from ._operations import Delete, Expire, Get, Increment, Operation, Put
+from ._transaction import Compare, TransactionResult
+from ._watch import AsyncWatch, Watch
 
 __all__ = [
+    "AsyncClient",
+    "AsyncLock",
+    "AsyncWatch",
+    "BatchResult",
     "Client",
     "Compare",
     "ConditionFailed",
@@ -26,5 +34,6 @@ __all__ = [
     "Put",
     "TransactionResult",
     "UnknownOutcome",
+    "ValueNotKept",
     "Watch",
 ]

@@ -3,15 +3,11 @@
 import base64
 import json
 import math
-from collections.abc import Iterator
-from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, TypeVar
-from urllib.parse import quote
-
-import httpx
 
 Data = str | bytes
+Duration = timedelta | float  # a number is in seconds
 Json = dict[str, Any]
 V = TypeVar("V")
 
@@ -20,9 +16,12 @@ class _Omitted:
     def __repr__(self) -> str:
         return "OMITTED"
 
+    def __reduce__(self) -> str:
+        return "OMITTED"  # a copy of an operation must have the same object
 
-# The default of arguments that add a check. None cannot be the default, because None is also what
-# a failed lookup returns, and passing that would silently remove the check.
+
+# The default of arguments that add a check. None cannot be the default, because None is also what a failed lookup
+# returns, and passing that would silently remove the check.
 OMITTED: Any = _Omitted()
 
 
@@ -33,42 +32,36 @@ def if_given(name: str, value: V, advice: str = "") -> V | None:
     return None if value is OMITTED else value
 
 
-@dataclass(frozen=True)
-class Item:
-    """A key with its value. If the reply has no value or revision, they are b"" and 0."""
-
-    key_bytes: bytes
-    value: bytes = b""
-    revision: int = 0
-    ttl: float | None = None  # seconds left, if it was stored with a ttl
-    expires_at: datetime | None = None
-    # True if, in a listing with a delimiter, the key is the common prefix of a group.
-    is_prefix: bool = False
-
-    @property
-    def key(self) -> str:
-        """The key as text. Raises UnicodeDecodeError unless it is UTF-8."""
-        return self.key_bytes.decode()
-
-    @property
-    def text(self) -> str:
-        """The value as text. Raises UnicodeDecodeError unless it is UTF-8."""
-        return self.value.decode()
-
-
 def to_bytes(data: Data) -> bytes:
-    if not isinstance(data, (str, bytes)):
-        raise TypeError(f"keys and values are str or bytes, not {type(data).__name__}")
-    return data.encode() if isinstance(data, str) else data
+    if isinstance(data, str):
+        return data.encode()
+    if isinstance(data, bytes):
+        return data
+    raise TypeError(f"keys and values are str or bytes, not {type(data).__name__}")
 
 
-def key_path(key: Data) -> str:
-    # Escape dots, because the keys "." and ".." would otherwise be treated as directories.
-    return "/v1/kv/" + quote(to_bytes(key), safe="").replace(".", "%2E")
+def seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
-def milliseconds(seconds: float) -> int:
-    return math.ceil(seconds * 1000)  # round up, because a key must not expire early
+def milliseconds(duration: Duration) -> float:
+    return round(seconds(duration) * 1000, 6)  # without the rounding, 1.1 s would be slightly more than 1100 ms
+
+
+def ttl_milliseconds(ttl: Duration) -> int:
+    if seconds(ttl) <= 0:
+        raise ValueError("ttl must be above 0")
+    return max(math.ceil(milliseconds(ttl)), 1)  # round up, because a key must not expire early
+
+
+def consistency(max_stale: Duration | None) -> dict[str, str]:
+    """Return the query parameters of a read."""
+    if max_stale is None:
+        return {}
+    if seconds(max_stale) < 0:
+        raise ValueError("max_stale must not be negative")
+    limit = math.floor(milliseconds(max_stale))
+    return {"consistency": "bounded", "max_stale": f"{limit}ms"} if limit else {}
 
 
 def timestamp(moment: datetime) -> str:
@@ -86,47 +79,22 @@ def encode_field(name: str, data: Data) -> Json:
 
 
 def decode_field(entry: Json, name: str) -> bytes:
-    return to_bytes(entry.get(name, "")) or base64.b64decode(entry.get(name + "_base64", ""))
+    if name in entry:
+        return to_bytes(entry[name])
+    return base64.b64decode(entry.get(name + "_base64", ""))
 
 
-def parse_item(entry: Json) -> Item:
-    if prefix := decode_field(entry, "prefix"):
-        return Item(prefix, is_prefix=True)
-    return Item(
-        decode_field(entry, "key"),
-        decode_field(entry, "value"),
-        entry.get("revision", 0),
-        entry["ttl_ms"] / 1000 if "ttl_ms" in entry else None,
-        datetime.fromisoformat(entry["expires_at"]) if "expires_at" in entry else None,
-    )
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 
 
-def read_json(response: httpx.Response) -> Json:
-    return dict(json.loads(response.read()))
+def encode_json(fields: Json) -> bytes:
+    return _ENCODER.encode(fields).encode()
 
 
-def read_revision(response: httpx.Response) -> int:
-    response.read()  # drain the body so that the connection can be reused
-    return int(response.headers["ETag"].strip('W/"'))
-
-
-def read_item(key: Data, response: httpx.Response) -> Item:
-    left, at = (response.headers.get("Kvorum-Expires-" + name) for name in ("In", "At"))
-    return Item(
-        to_bytes(key),
-        response.read(),
-        read_revision(response),
-        float(left) if left and not at else None,
-        datetime.fromisoformat(at) if at else None,
-    )
-
-
-def read_lines(response: httpx.Response) -> Iterator[str]:
-    """Yield only complete lines.
-
-    httpx's iter_lines is unsuitable: it also yields a truncated last line, and splits at U+0085.
-    """
-    rest = b""
-    for chunk in response.iter_bytes():
-        *lines, rest = (rest + chunk).split(b"\n")
-        yield from (line.decode() for line in lines)
+def decode_lines(body: bytes) -> list[Json]:
+    """Return the objects of a reply that has one on each line. Raise ValueError if a line is cut."""
+    if not body.endswith(b"\n"):
+        raise ValueError("the last line is incomplete")
+    # One array is parsed several times faster than its lines one by one.
+    lines: list[Json] = json.loads(b"[" + body[:-1].replace(b"\n", b",") + b"]")
+    return lines

@@ -1,8 +1,8 @@
 class KvorumError(Exception):
     """Base of all errors of this package.
 
-    `code` is an error code of the HTTP API, "no-reply", "bad-certificate", "lock-held" or
-    "lock-lost". After several attempts it is the last reason that a node gave.
+    `code` is an error code of the HTTP API, "no-reply", "bad-certificate", "closed", "lock-held" or "lock-lost".
+    After several attempts it is the last reason that a node gave.
     """
 
     def __init__(self, code: str, detail: str) -> None:
@@ -25,13 +25,14 @@ class NotApplied(KvorumError):
 class UnknownOutcome(KvorumError):
     """The write may have taken effect, or may still do so.
 
-    To find out, repeat the call and pass this error's `idempotency_key`. The repeated call must
-    finish within two minutes of the start of the first call. After that, the write may run twice.
+    To find out, repeat the call and pass this error's `write_id`. The repeated call must finish within two minutes of
+    the start of the first call. After that, the write may run twice. `write_id` is None if the call had an
+    `idempotency_key`, which serves the same purpose, and after `delete_prefix`.
     """
 
-    def __init__(self, code: str, detail: str, idempotency_key: str = "") -> None:
+    def __init__(self, code: str, detail: str, write_id: str | None = None) -> None:
         super().__init__(code, detail)
-        self.idempotency_key = idempotency_key
+        self.write_id = write_id
 
 
 class ConditionFailed(NotApplied):
@@ -51,3 +52,10 @@ class LockHeld(NotApplied):
 
 class LockLost(KvorumError):
     """The lock was lost before its block ended. What the block did is not undone."""
+
+
+class ValueNotKept(KvorumError):
+    """The value of a Get in a transaction is not available, although the key existed and the transaction is applied.
+
+    The first reply to the transaction was lost, and nodes do not keep the values that a transaction has read.
+    """

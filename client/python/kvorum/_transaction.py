@@ -1,22 +1,15 @@
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass
-from datetime import datetime
-from typing import ClassVar
 
-from ._data import (
-    OMITTED,
-    Data,
-    Item,
-    Json,
-    encode_field,
-    if_given,
-    milliseconds,
-    parse_item,
-    read_json,
-    timestamp,
-)
-from ._transport import Request, Transport
+from ._call import Call
+from ._data import Data, Json, encode_field, encode_json
+from ._http import Request, Response
+from ._identity import NO_IDENTITY, Identity
+from ._item import Item, parse_item
+from ._operations import Checked, Operation
+from ._outcome import Outcome
+from ._transport import Transport
 
 
 @dataclass(frozen=True)
@@ -34,118 +27,79 @@ class Compare:
 
 
 @dataclass(frozen=True)
-class Operation:
-    """A step of a transaction. Fields mean the same as in the methods of Client."""
-
-    _op: ClassVar[str]
-    key: Data
-
-
-@dataclass(frozen=True, kw_only=True)
-class _Expiring(Operation):
-    ttl: float | None = None
-    expires_at: datetime | None = None
-
-
-class Get(Operation):
-    """Read a key."""
-
-    _op = "get"
-
-
-class Delete(Operation):
-    """Delete a key, if it is there."""
-
-    _op = "delete"
-
-
-@dataclass(frozen=True, kw_only=True)
-class Expire(Operation):
-    """Set or remove the expiry of a key, if it is there."""
-
-    _op = "expiry"
-    ttl: float = OMITTED
-    expires_at: datetime = OMITTED
-
-
-@dataclass(frozen=True)
-class Put(_Expiring):
-    """Store a value."""
-
-    _op = "put"
-    value: Data
-
-
-@dataclass(frozen=True)
-class Increment(_Expiring):
-    """Add to a counter.
-
-    If the sum is below `min` or above `max`, the whole transaction is refused.
-    """
-
-    _op = "increment"
-    by: int = 1
-    _: KW_ONLY
-    min: int = OMITTED
-    max: int = OMITTED
-
-
-@dataclass(frozen=True)
 class TransactionResult:
     """`succeeded` says whether all comparisons held.
 
-    `results` has one element for each executed operation: an Item, or None if the key was not
-    found. `results` itself is None if the transaction contains writes and the client had to retry
-    it after a lost reply, because nodes do not store the results.
+    `results` has one element for each executed operation: an Item, or None if the key was not found.
+
+    If the client had to repeat a writing transaction because the reply was lost, `replayed` is True. The results then
+    have the sums of increments, but revisions only if one shard has all keys, and the value of a Get raises
+    ValueNotKept. If the transaction had an `idempotency_key`, the results of a repetition are None.
     """
 
     succeeded: bool
     results: list[Item | None] | None
+    replayed: bool = False
 
 
-def transact(
-    transport: Transport,
-    compare: Sequence[Compare],
-    then: Sequence[Operation],
-    otherwise: Sequence[Operation] = (),
-    idempotency_key: str = OMITTED,
-    timeout: float | None = None,
-) -> TransactionResult:
-    then, otherwise = list(then), list(otherwise)  # a generator can be read only once
-    lists = {
-        "compare": [_encode(step) for step in compare],
-        "then": [_encode(step) for step in then],
-        "else": [_encode(step) for step in otherwise],
-    }
-    request = Request(
-        "POST",
-        "/v1/txn",
-        body=json.dumps(lists, ensure_ascii=False).encode(),
-        write=any(step["op"] != "get" for step in lists["then"] + lists["else"]),
-        idempotency_key=if_given("idempotency_key", idempotency_key),
-        timeout=timeout,
-    )
-    reply = transport.call(request, read_json)
-    if reply.get("replayed"):
-        return TransactionResult(reply["succeeded"], None)
-    results = [
-        None if result["status"] == 404 else parse_item(result | encode_field("key", step.key))
-        for step, result in zip(then if reply["succeeded"] else otherwise, reply["results"])
-    ]
-    return TransactionResult(reply["succeeded"], results)
+class Transaction:
+    def __init__(
+        self,
+        compare: Iterable[Compare],
+        then: Iterable[Operation],
+        otherwise: Iterable[Operation] = (),
+        identity: Identity = NO_IDENTITY,
+    ) -> None:
+        comparisons = list(compare)
+        self._then = [Checked(operation) for operation in then]
+        self._otherwise = [Checked(operation) for operation in otherwise]
+        operations = self._then + self._otherwise
+        is_write = any(operation.is_write for operation in operations)
+        self._first_key = operations[0].key if operations else b""
+        self._body = encode_json(
+            {
+                "compare": [_encode(comparison) for comparison in comparisons],
+                "then": [operation.fields(operation.identity) for operation in self._then],
+                "else": [operation.fields(operation.identity) for operation in self._otherwise],
+            }
+        )
+        self.outcome = Outcome(is_write, identity if is_write else NO_IDENTITY)
+
+    async def run(self, transport: Transport, call: Call) -> TransactionResult:
+        """Execute the transaction. The call must have the outcome of this transaction."""
+        call.lane = ("transaction", transport.discovery.shard_of(self._first_key))
+
+        async def attempt() -> TransactionResult:
+            request = Request("POST", "/v1/txn", self.outcome.identity.header(), self._body)
+            return await transport.sender.exchange(call, request, self._read)
+
+        return await transport.execute(call, attempt)
+
+    def _read(self, response: Response) -> TransactionResult:
+        reply = json.loads(response.take_body())
+        succeeded = reply["succeeded"]
+        replayed = reply.get("replayed", False)
+        executed = self._then if succeeded else self._otherwise
+        results = reply.get("results") or []
+        if replayed and self.outcome.identity.idempotency_key:
+            return TransactionResult(succeeded, None, replayed)
+        items = [_parse(result, operation.key) for operation, result in zip(executed, results, strict=True)]
+        return TransactionResult(succeeded, items, replayed)
 
 
-def _encode(step: Compare | Operation) -> Json:
-    fields: Json = {"op": step._op} if isinstance(step, Operation) else {}
-    for name, value in vars(step).items():
-        if name in ("by", "min", "max") or isinstance(step, Expire):
-            value = if_given(name, value)
-        if value is None:
-            continue
-        if name in ("key", "value"):
-            fields |= encode_field(name, value)
-        elif name == "ttl":
-            fields["ttl_ms"] = milliseconds(value)
-        else:
-            fields[name] = timestamp(value) if name == "expires_at" else value
+def _encode(comparison: Compare) -> Json:
+    fields = encode_field("key", comparison.key)
+    if comparison.value is not None:
+        fields |= encode_field("value", comparison.value)
+    for name in "absent", "present", "revision", "greater", "less":
+        if (test := getattr(comparison, name)) is not None:
+            fields[name] = test
     return fields
+
+
+def _parse(result: Json, key: bytes) -> Item | None:
+    if result["status"] == 404:
+        return None
+    if result.get("problem", {}).get("code") == "value-not-kept":
+        return Item(key, None, result.get("revision", 0))
+    return parse_item(result, key)

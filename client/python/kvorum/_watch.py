@@ -1,48 +1,98 @@
-import json
-import os
-import socket
-import threading
-from collections.abc import Generator, Iterator
-from contextlib import closing, suppress
-from dataclasses import dataclass, replace
-from typing import Any, Literal
+"""The watches that the application sees."""
 
-import httpx
+from collections.abc import AsyncIterator, Callable, Iterator
 
-from ._data import Item, parse_item, read_lines
-from ._errors import NotApplied
-from ._transport import Query, Request, Transport, backoff
+from ._events import Event
+from ._http import Query
+from ._runtime import Runtime
+from ._threads import ThreadRuntime
+from ._transport import Transport
+from ._watch_stream import WatchStream
 
 
-@dataclass(frozen=True)
-class Event:
-    """An event of a watch. The item of "ready" and "reset" is empty.
+class AsyncWatch(AsyncIterator[Event]):
+    """An iterator of events, and a context manager that closes it. See AsyncClient.watch.
 
-    "ready": all keys that existed at the start of the watch have been delivered.
-    "reset": changes were missed. Discard your copy of the keys. The current keys follow, then
-    "ready".
+    Dropping the last reference closes it, too. Cancelling the wait for an event closes the connection, and the next
+    wait resumes the watch.
     """
 
-    kind: Literal["put", "deleted", "expired", "ready", "reset"]
-    item: Item = Item(b"")
-    previous: Item | None = None
-    id: str = ""  # pass it as `after` to resume a watch; it may be empty before "ready"
+    def __init__(self, transport: Callable[[], Transport], query: Query, after: str) -> None:
+        self._transport = transport
+        self._query = query
+        self._after = after
+        # Nothing in the session points back to this object, so that dropping it calls __del__.
+        self._started: tuple[Runtime, WatchStream] | None = None
+        self._is_closed = False
+        self._is_waiting = False
+
+    async def __anext__(self) -> Event:
+        event = await self._next_event()
+        if event is None:
+            raise StopAsyncIteration
+        return event
+
+    async def __aenter__(self) -> "AsyncWatch":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    async def aclose(self) -> None:
+        """End the iteration, also from another task."""
+        self._is_closed = True
+        if self._started and self._started[0].is_usable():
+            self._started[1].close()
+
+    def __del__(self) -> None:
+        self._close_from_outside()
+
+    def _close_from_outside(self) -> None:
+        self._is_closed = True
+        if self._started:
+            runtime, stream = self._started
+            runtime.call_from_outside(stream.close)
+
+    def _runtime(self) -> Runtime:
+        runtime = self._started[0] if self._started else self._transport().runtime
+        if not runtime.is_usable():
+            raise RuntimeError("this watch was started before a fork or on another event loop: start a new watch")
+        return runtime
+
+    async def _next_event(self) -> Event | None:
+        if self._is_closed:
+            return None
+        runtime = self._runtime()
+        if self._is_waiting:
+            raise RuntimeError("another caller is waiting for the next event of this watch")
+        if not self._started:
+            transport = self._transport()
+            self._started = runtime, WatchStream(transport, self._query, self._after, transport.stop, transport.timeout)
+            if self._is_closed:  # another thread has closed the watch, and did not see the stream yet
+                self._started[1].close()
+        self._is_waiting = True
+        try:
+            return await self._started[1].next_event()
+        finally:
+            self._is_waiting = False
 
 
 class Watch(Iterator[Event]):
-    """An iterator of events, and a context manager that closes it. See Client.watch."""
+    """An iterator of events, and a context manager that closes it. See Client.watch.
 
-    def __init__(self, transport: Transport, query: Query, after: str) -> None:
-        # Nothing points back to this object, so dropping it closes the connection at once.
-        self._stream = Stream(transport, query, after)
-        self._events = self._stream.events()
+    Dropping the last reference closes it, too.
+    """
+
+    def __init__(self, watch: AsyncWatch) -> None:
+        self._watch = watch
 
     def __next__(self) -> Event:
-        if self._stream.is_inherited():
-            raise RuntimeError("this watch was started before a fork: start a new watch")
-        event = None if self._stream.closed.is_set() else next(self._events)
-        if event is None or self._stream.closed.is_set():
-            self._events.close()
+        if self._watch._is_closed:
+            raise StopIteration
+        runtime = self._watch._runtime()
+        assert isinstance(runtime, ThreadRuntime)
+        event = runtime.run(self._watch._next_event())
+        if event is None:
             raise StopIteration
         return event
 
@@ -54,92 +104,4 @@ class Watch(Iterator[Event]):
 
     def close(self) -> None:
         """End the iteration, also from another thread."""
-        if self._stream.is_inherited():
-            return  # the connection belongs to the parent
-        self._stream.close()
-        with suppress(ValueError):  # another thread is iterating, and will notice the close
-            self._events.close()
-
-
-class Stream:
-    """The events of one watch, across its successive connections."""
-
-    def __init__(self, transport: Transport, query: Query, after: str) -> None:
-        self._transport = transport
-        self._query = query
-        self._id = after
-        self._may_reset = not after and not query["from"]
-        self._has_events = self._is_ready = False  # since the last reset
-        self.closed = threading.Event()
-        self._socket: socket.socket | None = None
-        self._process: int | None = None  # the process in which the iteration began
-
-    def is_inherited(self) -> bool:
-        """Say whether this process is a forked child, which would take its parent's events."""
-        return self._process not in (None, os.getpid())
-
-    def close(self) -> None:
-        self.closed.set()
-        if connection := self._socket:
-            with suppress(OSError):  # it is closed already
-                connection.shutdown(socket.SHUT_RDWR)
-
-    def events(self) -> Generator[Event, None, None]:
-        self._process = os.getpid()
-        failures, was_connected = 0, False
-        while not self.closed.is_set():
-            try:
-                with closing(self._connect()) as response:
-                    was_connected = True
-                    for event in self._read(response):
-                        failures, self._has_events = 0, True
-                        yield event
-                if not self.closed.is_set():
-                    self._transport.leave(response.url)
-            except NotApplied as error:
-                if error.code == "watch-gap" and self._may_reset:
-                    self._id = ""
-                elif not (was_connected and error.temporary or self.closed.is_set()):
-                    raise
-            if self._has_events and not self._id:
-                self._has_events = self._is_ready = False
-                yield Event("reset")
-            failures += 1
-            self.closed.wait(backoff(failures))
-
-    def _connect(self) -> httpx.Response:
-        # Keep this connection out of the pool, because close() shuts its socket down.
-        headers = {"Connection": "close"} | ({"Last-Event-ID": self._id} if self._id else {})
-        request = Request("GET", "/v1/watch", self._query, headers, stream=True, stop=self.closed)
-        response = self._transport.call(request, lambda response: response)
-        self._socket = response.extensions["network_stream"].get_extra_info("socket")
-        return response
-
-    def _read(self, response: httpx.Response) -> Iterator[Event]:
-        for fields in read_messages(response):
-            self._id = fields.get("id", self._id)
-            kind, data = fields.get("event"), json.loads(fields.get("data", "{}"))
-            if kind == "end" and data["code"] == "watch-gap":
-                raise NotApplied(data["code"], data.get("detail", ""))
-            if kind == "end" or self.closed.is_set():
-                return
-            if kind == "ready" and not self._is_ready:
-                self._is_ready = True
-                yield Event("ready", id=self._id)
-            elif kind in ("put", "deleted", "expired"):
-                item, old = parse_item(data), data.get("previous")
-                previous = replace(parse_item(old), key_bytes=item.key_bytes) if old else None
-                yield Event(fields["event"], item, previous, self._id)
-
-
-def read_messages(response: httpx.Response) -> Iterator[dict[str, Any]]:
-    """Yield the fields of each complete server-sent event, until the connection ends or breaks."""
-    fields = {}
-    with suppress(httpx.RequestError, OSError, ValueError):
-        for line in read_lines(response):
-            if line:
-                name, _, value = line.partition(": ")
-                fields[name] = value
-            else:
-                yield fields
-                fields = {}
+        self._watch._close_from_outside()

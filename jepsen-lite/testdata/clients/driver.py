@@ -1,15 +1,23 @@
-"""Executes the calls of clients_driver_test.go, which describes the format."""
+"""Executes the calls of clients_driver_test.go, which describes the format.
 
+With the argument "asyncio" it uses AsyncClient, and otherwise Client.
+"""
+
+import asyncio
+import inspect
 import json
 import os
 import re
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import kvorum
 
+USES_ASYNCIO = sys.argv[1:] == ["asyncio"]
+loop = asyncio.new_event_loop()
 objects = {}
 output = threading.Lock()
 OPERATIONS = {
@@ -19,6 +27,17 @@ OPERATIONS = {
     "expiry": kvorum.Expire,
     "increment": kvorum.Increment,
 }
+
+
+def finish(result):
+    """Wait for what a call of AsyncClient has returned. The results of Client need nothing."""
+
+    async def on_loop():
+        return await result if inspect.isawaitable(result) else [item async for item in result]
+
+    if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
+        return asyncio.run_coroutine_threadsafe(on_loop(), loop).result()
+    return result
 
 
 def decode(value):
@@ -74,7 +93,8 @@ def show(value):
 
 class HeldLock:
     def __init__(self, block):
-        self.block, self.lock = block, block.__enter__()
+        self.block = block
+        self.lock = finish(block.__aenter__()) if USES_ASYNCIO else block.__enter__()
 
     def token(self):
         return self.lock.token
@@ -84,32 +104,44 @@ class HeldLock:
         return json.dumps({"key": condition.key, "value": condition.value.decode()})
 
     def lost(self):
-        return self.lock.lost.is_set()
+        return self.lock.lost
 
     def release(self):
-        self.block.__exit__(None, None, None)
+        leave = self.block.__aexit__ if USES_ASYNCIO else self.block.__exit__
+        finish(leave(None, None, None))
+
+
+def increment_at_once(client, key, calls):
+    """Make so many calls at once that they travel in auto-batches, and return their sums in ascending order."""
+    with ThreadPoolExecutor(calls) as threads:
+        return sorted(threads.map(lambda _: finish(client.increment(key)), range(calls)))
 
 
 def execute(id, target, method, args):
     args = decode(args)
     options = args.pop() if args and isinstance(args[-1], dict) else {}
     if method == "new":
-        result = kvorum.Client(*args, **options, ca_cert=os.environ["KVORUM_CA_CERT"])
+        client = kvorum.AsyncClient if USES_ASYNCIO else kvorum.Client
+        result = client(*args, **options, ca_cert=os.environ["KVORUM_CA_CERT"])
     elif method == "next":
-        result = next(objects[target], None)
+        result = (anext if USES_ASYNCIO else next)(objects[target], None)
+    elif method == "incrementAtOnce":
+        result = increment_at_once(objects[target], *args)
+    elif method == "close" and USES_ASYNCIO:
+        result = objects[target].aclose()
     else:
         result = getattr(objects[target], method)(*args, **options)
     if method in ("new", "watch", "lock"):
         objects[id] = HeldLock(result) if method == "lock" else result
         return id
-    return show(result)
+    return show(finish(result))
 
 
 def answer(call):
     try:
         reply = execute(**call)
     except kvorum.UnknownOutcome as error:
-        reply = f"!UnknownOutcome {error} #{error.idempotency_key}"
+        reply = f"!UnknownOutcome {error} #{error.write_id}"
     except kvorum.ConditionFailed as error:
         reply = f"!ConditionFailed {error} #{error.revision}"
     except Exception as error:
@@ -118,5 +150,6 @@ def answer(call):
         print(json.dumps([call["id"], reply]), flush=True)
 
 
+threading.Thread(target=loop.run_forever, daemon=True).start()
 for line in sys.stdin:
     threading.Thread(target=answer, args=[json.loads(line)], daemon=True).start()
