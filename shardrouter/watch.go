@@ -3,10 +3,8 @@ package shardrouter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"hash/crc32"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -28,8 +26,8 @@ type keyWatch struct {
 	previous bool            // the client also wants each key's value before the change
 	scope    cursorScope     // of its event ids
 
-	rows       *merge              // the initial listing of the keys; nil once it has been sent
-	feed       watchFeed           // the changes that follow the initial listing
+	page       *watchPage          // the current part of the existing rows; nil once all have been sent
+	feed       watchFeed           // the changes after seen
 	seen       store.Position      // the changes that the client has seen; nil means that the watch starts now
 	catchingUp map[wire.Shard]bool // shards that have not yet delivered their backlog of changes
 	ready      bool                // the "ready" event has been sent
@@ -67,43 +65,25 @@ func (k *keyWatch) begin(query kv.WatchQuery) (err error) {
 			return err
 		}
 	case !query.FromNow:
-		return k.openRows()
+		return k.openPage(nil)
 	}
 	return k.subscribe()
 }
 
-// openRows opens the initial listing of the watched keys, and sets k.seen to the revisions of its
-// views, so that the changes continue from there.
-func (k *keyWatch) openRows() error {
+// openPage opens the rows that follow the key after, and then subscribes. Because of this order,
+// each subscription's first position is at least the revision of the page's view.
+func (k *keyWatch) openPage(after []byte) error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
-	scan := kv.ShardScan{
-		Selection:   store.Selection{Prefix: k.keys.Start},
-		Limit:       math.MaxInt,
-		Consistency: wire.Linearizable,
+	page, err := openWatchPage(ctx, k.shards, k.keys, k.buckets, after)
+	if err != nil {
+		return err
 	}
-	if !k.keys.IsPrefix {
-		scan.Limit = 1 // if the key exists, it is the first of all keys that have it as a prefix
+	k.page = page
+	if k.seen == nil {
+		k.seen = page.position()
 	}
-	return k.shards.WhileSplitting(ctx, func([]wire.Shard) (bool, error) {
-		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().BucketsByShard(k.buckets)))
-		rows, err := openMerge(ctx, k.shards, shards, scan)
-		if err != nil {
-			return true, err
-		}
-		missing := k.buckets
-		k.seen = nil
-		for _, source := range rows.sources {
-			missing = missing.Without(source.header.Buckets)
-			k.seen = append(k.seen, store.ShardRevision{Shard: source.shard, Revision: source.header.Revision})
-		}
-		if missing != "" {
-			rows.close()
-			return false, nil
-		}
-		k.rows = rows
-		return true, nil
-	})
+	return k.subscribe()
 }
 
 // subscribe replaces all subscriptions with new ones that start after k.seen. During a split it
@@ -114,7 +94,7 @@ func (k *keyWatch) subscribe() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
 	return k.shards.FollowMoves(ctx, func() error {
-		k.Close()
+		k.feed.close()
 		k.feed.queue, k.catchingUp = kv.NewWatchQueue(k.budget), map[wire.Shard]bool{}
 		bucketsOf := k.shards.dir.Routing().BucketsByShard(k.buckets)
 		var start store.Position
@@ -131,23 +111,84 @@ func (k *keyWatch) subscribe() error {
 	})
 }
 
-// Next returns the next row of the initial listing. It subscribes to the changes only after the
-// last row, so that no changes queue up while the client reads the rows.
-func (k *keyWatch) Next() (wire.Entry, bool, error) {
-	for k.rows != nil {
-		row, more, err := k.rows.next()
-		switch {
-		case err != nil:
-			return wire.Entry{}, false, err
-		case k.ctx.Err() != nil:
-			return wire.Entry{}, false, context.Cause(k.ctx)
-		case !more:
-			return wire.Entry{}, false, k.subscribe()
-		case k.keys.Has(row.Key):
-			return row, true, nil
+// SendExisting implements kv.Watch. It alternates between a page of rows and the changes that were
+// made in the meantime, so that neither old views nor unsent changes accumulate.
+func (k *keyWatch) SendExisting(send func(kv.Event) error) error {
+	for k.page != nil {
+		backlog := k.feed.queue.Take() // from now on the queue is limited
+		if err := k.sendRows(send); err != nil {
+			return err
+		}
+		if err := k.catchUp(backlog, send); err != nil {
+			return err
+		}
+		if k.page.final {
+			k.page = nil
+			return k.sendReady(send)
+		}
+		if err := k.openPage(k.page.last); err != nil {
+			return err
 		}
 	}
-	return wire.Entry{}, false, nil
+	return nil
+}
+
+// sendRows sends rows of the page until none are left, or until the queued changes need attention.
+func (k *keyWatch) sendRows(send func(kv.Event) error) error {
+	defer k.page.close()
+	for k.page.isEmpty() || !k.feed.queue.NeedsReading() {
+		row, more, err := k.page.next()
+		switch {
+		case k.ctx.Err() != nil:
+			return context.Cause(k.ctx)
+		case err != nil && k.page.isEmpty():
+			return err
+		case !more: // after an error, such as a view that was dropped, the next page continues
+			return nil
+		}
+		if err := send(kv.Event{Kind: wire.EventPut, Change: wire.KeyEvent{Entry: row, HasValue: true}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// catchUp handles the given updates and those in the queue, until every shard has delivered its
+// backlog and the queue is empty. The client then has the current state of all keys that the pages
+// have covered. The events have no ID, because no other connection could continue the pages.
+func (k *keyWatch) catchUp(updates []kv.WatchUpdate, send func(kv.Event) error) error {
+	advanced := false // a change has arrived since the last subscription
+	for {
+		for _, update := range updates {
+			var err error
+			switch {
+			case update.Err != nil && update.Err.Code == wire.CodeWatchSlow && advanced:
+				// The client could only start over, but the replicas may still have the changes.
+				advanced, err = false, k.subscribe()
+			case update.Err != nil:
+				err = k.resume(update.Err, send)
+			case update.Position != nil:
+				k.reach(*update.Position)
+			default:
+				advanced = true
+				k.seen.Advance(update.Change.At)
+				if k.page.lacks(update.Change) {
+					err = send(eventOf(update.Change, ""))
+				}
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if len(k.catchingUp) > 0 {
+			updates, _ = k.feed.queue.Wait(k.ctx.Done(), kv.HeartbeatInterval)
+		} else if updates = k.feed.queue.Take(); len(updates) == 0 {
+			return nil
+		}
+		if k.ctx.Err() != nil {
+			return context.Cause(k.ctx)
+		}
+	}
 }
 
 func (k *keyWatch) Receive(send func(kv.Event) error) error {
@@ -197,23 +238,38 @@ func (k *keyWatch) end(reason error, send func(kv.Event) error) error {
 	return cmp.Or(context.Cause(k.ctx), reason)
 }
 
-func (k *keyWatch) sendPosition(at store.ShardRevision, send func(kv.Event) error) error {
+// reach records a position. The first position of a subscription follows its backlog.
+func (k *keyWatch) reach(at store.ShardRevision) {
 	k.seen.Advance(at)
 	delete(k.catchingUp, at.Shard)
-	if len(k.catchingUp) > 0 || (k.ready && time.Since(k.wrote) < kv.HeartbeatInterval) {
+}
+
+func (k *keyWatch) sendPosition(at store.ShardRevision, send func(kv.Event) error) error {
+	k.reach(at)
+	switch {
+	case len(k.catchingUp) > 0:
+		return nil
+	case !k.ready:
+		return k.sendReady(send)
+	case time.Since(k.wrote) < kv.HeartbeatInterval:
 		return nil
 	}
-	event := kv.Event{ID: k.eventID()}
-	if !k.ready {
-		event.Kind = wire.EventReady
-	}
+	k.wrote = time.Now()
+	return send(kv.Event{ID: k.eventID()})
+}
+
+func (k *keyWatch) sendReady(send func(kv.Event) error) error {
 	k.ready, k.wrote = true, time.Now()
-	return send(event)
+	return send(kv.Event{Kind: wire.EventReady, ID: k.eventID()})
 }
 
 func (k *keyWatch) sendChange(c *kv.KeyChange, send func(kv.Event) error) error {
 	k.wrote = time.Now()
 	k.seen.Advance(c.At)
+	return send(eventOf(c, k.eventID()))
+}
+
+func eventOf(c *kv.KeyChange, id string) kv.Event {
 	change := wire.KeyEvent{
 		Entry: wire.Entry{
 			Key:       c.Key,
@@ -227,82 +283,14 @@ func (k *keyWatch) sendChange(c *kv.KeyChange, send func(kv.Event) error) error 
 	if c.PreviousRevision > 0 {
 		change.Previous = &wire.Entry{Value: c.PreviousValue, Revision: c.PreviousRevision}
 	}
-	return send(kv.Event{Kind: c.Kind, ID: k.eventID(), Change: change})
+	return kv.Event{Kind: c.Kind, ID: id, Change: change}
 }
 
 func (k *keyWatch) eventID() string { return k.scope.formatEventID(k.seen) }
 
 func (k *keyWatch) Close() {
-	if k.rows != nil {
-		k.rows.close()
-		k.rows = nil
+	if k.page != nil {
+		k.page.close()
 	}
 	k.feed.close()
-}
-
-// watchFeed collects the updates of several shards in one queue.
-type watchFeed struct {
-	queue         *kv.WatchQueue
-	subscriptions []kv.Subscription
-}
-
-// gapTimeout limits the wait for each further replica once one replica has reported that it lacks
-// the requested changes. Most likely all replicas lack them, and the client must be told so before
-// it times out and retries.
-const gapTimeout = 400 * time.Millisecond
-
-// add subscribes to one shard, at any replica that still has all changes after query.After.
-func (f *watchFeed) add(ctx context.Context, s *Shards, shard wire.Shard, query kv.ShardWatch) error {
-	var gap error
-	tried, replicas, timeout := 0, len(s.dir.readTargets(shard)), s.readAttempt
-	full := map[string]bool{} // nodes to which all connections for watches are in use
-	err := s.Read(ctx, shard, func(ctx context.Context, to kv.Target) error {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		tried++
-		subscription, err := to.Replica.Watch(ctx, query, f.queue)
-		if err == nil {
-			f.subscriptions = append(f.subscriptions, subscription)
-			return nil
-		}
-		if errors.Is(err, kv.ErrTooManyWatches) {
-			if full[to.Node] = true; len(full) < replicas {
-				return wire.Errorf(wire.CodeNotReady, "%v: %v", to, err)
-			}
-			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left "+
-				"for one more watch there: watch at a node that has a replica, or try again later", shard)
-		}
-		if wire.AsError(err).Code == wire.CodeWatchGap {
-			if gap == nil {
-				tried = 1 // try all replicas again, because earlier failures may have been temporary
-			}
-			gap, timeout = err, min(timeout, gapTimeout)
-			// make the error retryable, because another replica may have the changes
-			err = wire.Errorf(wire.CodeNotReady, "%v", err)
-		}
-		if gap != nil && tried >= replicas {
-			return gap
-		}
-		return err
-	})
-	if err != nil && gap != nil {
-		return gap
-	}
-	return err
-}
-
-func (f *watchFeed) requestPositions() {
-	for _, subscription := range f.subscriptions {
-		subscription.RequestPosition()
-	}
-}
-
-func (f *watchFeed) close() {
-	for _, subscription := range f.subscriptions {
-		subscription.Close()
-	}
-	f.subscriptions = nil
-	if f.queue != nil {
-		f.queue.Close()
-	}
 }

@@ -516,7 +516,7 @@ paths:
         Give either `key` or `prefix`. The reply is a stream of server-sent events: first a `put` for each existing key,
         then `ready`, and then every change of a key, exactly once and in order. After a disconnect, send the last event
         id as `Last-Event-ID` to any node to resume the stream. A stream without changes still gets a new event id from
-        time to time.
+        time to time. Changes that are made while the existing keys are being sent may come before `ready`, without ids.
 
         The data of the events `put`, `deleted` and `expired` is a `KeyEvent`. The data of `ready` is `{}`. The data of
         `end` is a `Problem` that says why the stream ends. After `end`, resume from the last event id, or start a new

@@ -38,13 +38,14 @@ func (h watchHandler) serve(w http.ResponseWriter, req *http.Request) (rest func
 		return nil, err
 	}
 	out := newEventStream(w)
-	ended := sendRowEvents(out, watch)
+	release := context.AfterFunc(h.stopping, func() { cancel(errStopping()) })
+	ended := watch.SendExisting(eventSender(out))
 	held.Give(httpio.StreamBytes)
 	return func() {
 		defer held.Close()
 		defer cancel(nil)
 		defer watch.Close()
-		defer context.AfterFunc(h.stopping, func() { cancel(errStopping()) })()
+		defer release()
 		if req.Method == http.MethodHead {
 			return
 		}
@@ -112,23 +113,20 @@ func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
 	return query, nil
 }
 
-// sendRowEvents sends the initial rows as events. They have no id, because a watch cannot be
-// resumed in the middle of its initial rows.
-func sendRowEvents(out *eventStream, rows kv.Rows) error {
-	for {
-		row, more, err := rows.Next()
-		if !more {
-			return err
-		}
-		if err := out.Event(wire.EventPut, "", wire.KeyEvent{Entry: row, HasValue: true}); err != nil {
-			return err
-		}
-	}
-}
-
 // sendEvents returns when the watch ends or the client disconnects.
 func sendEvents(out *eventStream, watch kv.Watch) (err error) {
-	send := func(event kv.Event) error {
+	send := eventSender(out)
+	for err == nil {
+		if err = out.Flush(); err == nil {
+			err = watch.Receive(send)
+		}
+	}
+	return err
+}
+
+// eventSender returns a function that writes an event of a watch to out.
+func eventSender(out *eventStream) func(kv.Event) error {
+	return func(event kv.Event) error {
 		switch event.Kind {
 		case "":
 			return out.ID(event.ID)
@@ -137,10 +135,4 @@ func sendEvents(out *eventStream, watch kv.Watch) (err error) {
 		}
 		return out.Event(event.Kind, event.ID, event.Change)
 	}
-	for err == nil {
-		if err = out.Flush(); err == nil {
-			err = watch.Receive(send)
-		}
-	}
-	return err
 }

@@ -28,15 +28,18 @@ func (q *WatchQuery) Keys() store.Keys {
 // Watch is an open watch, for use by one goroutine. After an error, only Close may be called. When
 // the context passed to Service.Watch ends, the methods return that context's cause as their error.
 type Watch interface {
-	// Rows is the initial listing of existing keys, if the query asks for it. Read all rows before
-	// calling Receive.
-	Rows
+	// SendExisting calls send for each existing key, for the changes that are made meanwhile, and
+	// finally for wire.EventReady. It does nothing unless the query asks for the existing keys.
+	// Call it before Receive. An error of send is returned as it is.
+	SendExisting(send func(Event) error) error
 	// Receive waits for the next events and calls send for each. It may return without any, and
 	// waits for HeartbeatInterval at most. An error of send is returned as it is.
 	Receive(send func(Event) error) error
+	// Close ends the watch. It may be called at any time, also twice.
+	Close()
 }
 
-// Event is what a watch delivers after the initial listing.
+// Event is what a watch delivers.
 type Event struct {
 	Kind   string        // wire.EventReady, the kind of Change, or "" for a heartbeat that only carries an ID
 	ID     string        // the value for WatchQuery.After to resume here; if "", the previous ID still applies

@@ -9,7 +9,7 @@ import (
 )
 
 // maxQueuedUpdates and maxQueuedBytes limit the updates that may wait for a slow watcher. They do
-// not apply to the backlog that is queued before the first call of Wait.
+// not apply to the backlog that is queued before the first call of Wait or Take.
 const (
 	maxQueuedUpdates = 10_000
 	maxQueuedBytes   = 4 << 20
@@ -117,7 +117,7 @@ func (q *WatchQueue) Wait(done <-chan struct{}, timeout time.Duration) ([]WatchU
 			return nil, false
 		default:
 		}
-		if updates := q.take(); len(updates) > 0 {
+		if updates := q.Take(); len(updates) > 0 {
 			return updates, true
 		}
 		select {
@@ -130,7 +130,16 @@ func (q *WatchQueue) Wait(done <-chan struct{}, timeout time.Duration) ([]WatchU
 	}
 }
 
-func (q *WatchQueue) take() []WatchUpdate {
+// NeedsReading reports whether a reader that is busy with other work should turn to the queue,
+// because the queue has ended or has reached a tenth of a limit.
+func (q *WatchQueue) NeedsReading() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.mu.ended || len(q.mu.updates) >= maxQueuedUpdates/10 || q.mu.bytes >= maxQueuedBytes/10
+}
+
+// Take is like Wait, but returns at once if there are no updates.
+func (q *WatchQueue) Take() []WatchUpdate {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.mu.sending > 0 { // avoid contention on the shared budget, which most watches never use

@@ -154,15 +154,19 @@ func (w *ownerWatcher) see(e client.Event) error {
 	case isReady:
 		w.position.id = e.ID
 		return w.seeChange(k, e)
-	case w.options.FromNow || e.ID != "":
+	case !w.options.FromNow && e.ID != "":
+		return WatchState.errorf("%q of %.60q has an id, although the watch is not ready", e.Kind, k.name)
+	case w.options.FromNow || e.Kind != wire.EventPut || w.hasHeardOf(k.name):
 		w.early = append(w.early, e)
-	case e.Kind != wire.EventPut || w.state[k.name] != nil:
-		return WatchState.errorf("%q of %.60q came before the watch was ready, and is no part of its first state",
-			e.Kind, k.name)
 	default:
 		w.state[k.name] = &e.Item
 	}
 	return nil
+}
+
+// hasHeardOf reports whether an event of the key has come before the first EventReady.
+func (w *ownerWatcher) hasHeardOf(key string) bool {
+	return w.state[key] != nil || slices.ContainsFunc(w.early, func(e client.Event) bool { return e.Item.Key == key })
 }
 
 // seeReady handles the first EventReady. It checks the initial state, and determines for each key
