@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"time"
@@ -35,7 +34,11 @@ type request struct {
 	// longReply marks a long stream. Once its reply has begun, failover does not cancel it, but
 	// Config.AttemptTimeout still applies
 	longReply bool
-	localView bool // a partitioned node would answer this request with outdated data instead of an error
+	// callerPaced means that consume runs the caller's code. Once its reply has begun, the request
+	// does not count toward Config.MaxConnections, because that code may wait for other calls.
+	callerPaced bool
+	firstKey    string // selects the lane of a request with several keys
+	localView   bool   // a partitioned node would answer this request with outdated data instead of an error
 	// consume reads the body of a successful reply. If it is nil, the whole body is read into
 	// reply.body.
 	consume func(*http.Response, *watchdog.Watchdog) error
@@ -44,6 +47,8 @@ type request struct {
 	failedInBody func() bool
 	// unknown, if not nil, is called after each failed attempt that may have taken effect.
 	unknown func()
+	// failed, if not nil, is called after each failed attempt.
+	failed func(*Error)
 	// connected, if not nil, is called when the attempt has a connection, before the request body
 	// is sent.
 	connected func()
@@ -85,10 +90,11 @@ var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome +
 
 // sender makes single HTTP requests, and keeps what their replies say about the cluster.
 type sender struct {
-	config    *Config
-	transport *http.Transport
-	cluster   knownCluster
-	probes    *prober
+	config      *Config
+	connections *connections
+	table       *tableCache
+	cluster     knownCluster
+	probes      *prober
 }
 
 // attempt sends r once. The returned error describes the outcome of this attempt only, not of
@@ -97,20 +103,16 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := watchdog.New(s.config.AttemptTimeout, cancel)
-	silence.Start()
+	silence.Start() // the wait for a connection is limited, too, so that no retry is sent much later than planned
 	defer silence.Stop()
-
-	if r.connected != nil {
-		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-			GotConn: func(httptrace.GotConnInfo) { r.connected() },
-		})
+	leave, err := s.connections.enter(ctx, laneOf(r, endpoint.Host, s.table.current.Load()))
+	if err != nil {
+		return nil, r.noReply(err, endpoint, false)
 	}
+	defer leave()
+	silence.Start()
 
-	connected := false
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { connected = true },
-	})
-	response, err := s.transport.RoundTrip(s.newRequest(ctx, r, endpoint))
+	response, connected, err := s.roundTrip(ctx, r, endpoint)
 	if err != nil {
 		return nil, r.noReply(cause(ctx, err), endpoint, connected)
 	}
@@ -126,6 +128,9 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 		return nil, failure
 	}
 	silence.Start()
+	if r.callerPaced {
+		leave()
+	}
 	result := newReply(response)
 	if r.consume != nil {
 		err = r.consume(response, silence)
@@ -230,20 +235,4 @@ func (r *request) checkOutcome(response *http.Response, endpoint *url.URL) *Erro
 		e.Err = fmt.Errorf("the reply has status %d, which contradicts its outcome %s", response.StatusCode, outcome)
 	}
 	return e
-}
-
-// callReady returns the HTTP status of an endpoint's readiness check, or 0 without a reply.
-func (s *sender) callReady(endpoint *url.URL) (status int) {
-	ctx, cancel := context.WithTimeout(context.Background(), min(s.config.ConnectTimeout, s.config.AttemptTimeout))
-	defer cancel()
-	response, err := s.transport.RoundTrip(s.newRequest(ctx, &request{
-		method: http.MethodGet,
-		path:   "/v1/health/ready",
-	}, endpoint))
-	if err != nil {
-		return 0
-	}
-	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxProblem) // drain the body so that the connection can be reused
-	return response.StatusCode
 }

@@ -74,6 +74,7 @@ func (p *autoBatch) leave() {
 func (p *autoBatch) send(s *sender) {
 	r := batchRequest(p.body, p.write)
 	r.query, r.connected, r.consume = wire.AutoBatchQuery, sync.OnceFunc(p.dropWithdrawn), p.consume
+	r.firstKey = p.calls[0].request.key
 	_, p.failure = s.attempt(p.ctx, r, p.endpoint)
 }
 

@@ -20,7 +20,7 @@ func serveBatches(t *testing.T, change func(*Config), steps ...http.HandlerFunc)
 	c, s := serve(t, change, steps...)
 	table := &wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256)}
 	table.Slots['z'] = 1
-	c.routes.table.Store(table)
+	c.routes.table.current.Store(table)
 	c.batcher.maxWait, c.config.Timeout, c.config.AttemptTimeout = time.Hour, time.Hour, time.Hour
 	return c, s
 }

@@ -41,7 +41,8 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 			return nil // an error would make the client send the request again
 		},
 	}
-	r.longReply, r.failedInBody = true, func() bool { return failed != nil }
+	r.longReply, r.callerPaced = true, true
+	r.failedInBody = func() bool { return failed != nil }
 	if _, failure := c.doUnbounded(ctx, r); failure != nil {
 		return failure
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// The rules are under "Auto-batches" in README.md.
+// The rules are under "Auto-batches" in DESIGN.md.
 const (
 	// queueDepth is the number of requests that a queue may have in flight before further calls
 	// wait. With two, the next request has already reached the leader when the leader finishes
@@ -30,13 +30,12 @@ const (
 // batcher decides which calls share a request.
 type batcher struct {
 	sender  *sender
-	routes  *routes
+	table   *tableCache
 	maxWait time.Duration // see maxBatchWait
 
 	mu          sync.Mutex // guards the fields below, all queues, and the batches that are not sent yet
 	queues      map[queueKey]*queue
 	pausedUntil time.Time // see refusalPause
-	tableAsked  time.Time
 }
 
 // queueKey is what calls must have in common to share a request. Separate queues ensure that reads
@@ -62,6 +61,7 @@ func (b *batcher) attemptShared(ctx context.Context, r *request, endpoint *url.U
 	if r.line.Op == "" || b.sender.config.DisableAutoBatch || ctx.Err() != nil {
 		return b.sender.attempt(ctx, r, endpoint)
 	}
+	b.awaitTable(ctx, r, endpoint)
 	call, ended := b.enqueue(ctx, r, endpoint)
 	if call == nil {
 		defer ended()
@@ -75,7 +75,7 @@ func (b *batcher) attemptShared(ctx context.Context, r *request, endpoint *url.U
 // send r as a single request and call ended afterwards.
 func (b *batcher) enqueue(ctx context.Context, r *request, endpoint *url.URL) (call *batchedCall, ended func()) {
 	key := queueKey{endpoint.Scheme, endpoint.Host, endpoint.User, unknownShard, r.write}
-	table := b.routes.table.Load()
+	table := b.table.current.Load()
 	if shard, ok := wire.ShardOf(table, r.key); ok {
 		key.shard = int(shard)
 	}
@@ -90,7 +90,9 @@ func (b *batcher) enqueue(ctx context.Context, r *request, endpoint *url.URL) (c
 		return nil, b.countRequest(q)
 	}
 	if q.open == nil {
-		b.startTableFetch()
+		if table == nil {
+			b.table.refresh.start()
+		}
 		if key.shard == unknownShard || time.Now().Before(b.pausedUntil) {
 			return nil, func() {}
 		}
@@ -144,12 +146,15 @@ func (b *batcher) sendOpenBatch(q *queue) {
 	}()
 }
 
-// startTableFetch fetches the slot table in the background if it is missing or outdated. The caller
-// holds mu.
-func (b *batcher) startTableFetch() {
-	isNeeded := b.routes.table.Load() == nil || b.routes.stale.Load()
-	if isNeeded && time.Since(b.tableAsked) > tableTimeout {
-		b.tableAsked = time.Now()
-		go b.routes.freshTable(context.Background())
+// awaitTable waits for the first slot table if r would have to wait for a connection anyway.
+// Otherwise thousands of calls that a new client gets at once would all be sent as single requests.
+func (b *batcher) awaitTable(ctx context.Context, r *request, endpoint *url.URL) {
+	if b.table.current.Load() != nil || b.table.isUnavailable.Load() ||
+		!b.sender.connections.isFull(laneOf(r, endpoint.Host, nil)) {
+		return
+	}
+	select {
+	case <-b.table.refresh.start():
+	case <-ctx.Done():
 	}
 }

@@ -133,8 +133,8 @@ func (c *Client) Snapshot(ctx context.Context, shard wire.Shard) (wire.SnapshotR
 	return reply, c.call(ctx, shardRequest("snapshot", shard, "snapshot"), nil, &reply)
 }
 
-// Health runs one health check on one endpoint, without retries. check is "live", "ready",
-// "replicated" or "leader". Health returns nil if the check passes.
+// Health runs one health check on one configured endpoint, without retries. check is "live",
+// "ready", "replicated" or "leader". Health returns nil if the check passes.
 func (c *Client) Health(ctx context.Context, check string) error {
 	switch check {
 	case "live", "ready", "replicated", "leader":
@@ -143,8 +143,10 @@ func (c *Client) Health(ctx context.Context, check string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
+	ctx, release := c.lifetime.bind(ctx)
+	defer release()
 	r := &request{operation: "health", key: check, method: http.MethodGet, path: "/v1/health/" + check}
-	_, failure := c.sender.attempt(ctx, r, c.routes.candidates(ctx, r)[0])
+	_, failure := c.sender.attempt(ctx, r, c.routes.endpoints[c.routes.preferred.Load()])
 	if failure != nil {
 		failure.Attempts = 1
 		return failure

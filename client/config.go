@@ -22,6 +22,10 @@ type Config struct {
 	// endpoints and one hangs, calls switch to another one within 2 s. Two kinds of calls wait for
 	// AttemptTimeout instead: a watch or backup whose reply has begun, and a write that has
 	// been sent and may not be retried. Default: http://127.0.0.1:8080.
+	//
+	// While none of the endpoints works, the client uses other nodes of the cluster, whose
+	// addresses it has learnt from the slot table. Dial can prevent that by refusing other
+	// addresses.
 	Endpoints []string
 	// Token authenticates the client. Tokens and passwords are never sent over plain HTTP, except
 	// to this machine. Surrounding white space, such as the final newline of a file, is ignored.
@@ -70,9 +74,11 @@ type Config struct {
 	// Dial opens a connection to host:port. The default uses TCP. If Dial returns ErrClosed, the
 	// call ends at once.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// MaxIdleConnections is the number of idle connections that are kept for each endpoint. Default
-	// 64.
-	MaxIdleConnections int
+	// MaxConnections limits the requests of one operation, such as get, that are in flight to one
+	// endpoint for one shard. Further calls wait in order. Each running watch, listing or backup
+	// has a connection in addition. MaxConnections is also the number of idle connections that are
+	// kept for each endpoint. Default 64.
+	MaxConnections int
 	// UserAgent is sent with each request. Default "kvorum-client".
 	UserAgent string
 }
@@ -92,18 +98,19 @@ type RetryPolicy struct {
 }
 
 // Client is a client of one kvorum cluster. It is safe for concurrent use. Share one Client among
-// goroutines, so that their calls can be batched; see Config.DisableAutoBatch. Its background
-// goroutines exit within seconds of the last call. Close releases its idle connections.
+// goroutines, so that their calls can be batched; see Config.DisableAutoBatch. Call Close when
+// the client is no longer needed.
 //
 // A Client is bound to the first cluster that answers it. If its endpoints later lead only to a
 // different cluster, for example after a restore, calls fail with ErrWrongCluster. Create a new
 // Client to use that cluster.
 type Client struct {
-	config  Config
-	routes  routes
-	batcher batcher
-	sender  sender
-	writers writerPool
+	config   *Config // a pointer, so that package fmt never prints the token
+	lifetime *lifetime
+	routes   routes
+	batcher  batcher
+	sender   sender
+	writers  writerPool
 }
 
 // New checks config and makes a Client. It does not connect.
@@ -119,10 +126,7 @@ func New(config Config) (*Client, error) {
 	if err := checkConsistency(config.Consistency, config.MaxStale); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	c := &Client{config: config}
-	c.routes = routes{config: &c.config, fetchTable: c.Table}
-	c.sender = sender{config: &c.config, transport: newTransport(config), probes: newProber(c.sender.callReady)}
-	c.batcher = batcher{sender: &c.sender, routes: &c.routes, maxWait: maxBatchWait, queues: map[queueKey]*queue{}}
+	var endpoints []*url.URL
 	for _, text := range config.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {
@@ -131,15 +135,28 @@ func New(config Config) (*Client, error) {
 		if err := config.mayReceive(u); err != nil {
 			return nil, err
 		}
-		c.routes.endpoints = append(c.routes.endpoints, u)
+		endpoints = append(endpoints, u)
 	}
+	c := &Client{config: &config, lifetime: newLifetime()}
+	c.assemble(endpoints)
 	return c, nil
 }
 
-// Close closes idle connections. Calls in progress continue.
-func (c *Client) Close() error {
-	c.sender.transport.CloseIdleConnections()
-	return nil
+// assemble creates the parts of the client.
+func (c *Client) assemble(endpoints []*url.URL) {
+	ctx := c.lifetime.ctx
+	table := newTableCache(ctx, c.Table)
+	c.sender = sender{config: c.config, connections: newConnections(c.config), table: table}
+	c.sender.probes = newProber(ctx, c.sender.probeEndpoint)
+	c.routes = routes{config: c.config, endpoints: endpoints, table: table}
+	c.routes.fallback = fallback{
+		configured:       endpoints,
+		learnt:           c.routes.learnt,
+		configuredProbes: c.sender.probes,
+		learntProbes:     newProber(ctx, c.sender.probeLearntNode),
+		review:           backgroundTask{ctx: ctx, work: c.routes.fallback.choose},
+	}
+	c.batcher = batcher{sender: &c.sender, table: table, maxWait: maxBatchWait, queues: map[queueKey]*queue{}}
 }
 
 func (c *Config) fillDefaults() {
@@ -154,8 +171,8 @@ func (c *Config) fillDefaults() {
 	if c.Dial == nil {
 		c.Dial = dialTCP
 	}
-	if c.MaxIdleConnections <= 0 {
-		c.MaxIdleConnections = 64
+	if c.MaxConnections <= 0 {
+		c.MaxConnections = 64
 	}
 	if c.UserAgent == "" {
 		c.UserAgent = "kvorum-client"
@@ -180,41 +197,4 @@ func parseEndpoint(text string) (*url.URL, error) {
 		return nil, fmt.Errorf("client: endpoint %q: want http://host:port", u.Redacted())
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, User: u.User}, nil
-}
-
-// dialTCP is the default of Config.Dial. Its keep-alive probes close an idle connection about 15 s
-// after the server has become unreachable.
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 2}
-	dialer := net.Dialer{KeepAliveConfig: keepAlive}
-	return dialer.DialContext(ctx, "tcp", address)
-}
-
-func newTransport(config Config) *http.Transport {
-	protocols := new(http.Protocols)
-	// Use only HTTP/1. With HTTP/2, when a connection dies, the transport may resend a write that
-	// was already executed.
-	protocols.SetHTTP1(true)
-	// The application's configuration may offer HTTP/2, and a node would accept that offer.
-	security := config.TLS.Clone()
-	if security != nil {
-		security.NextProtos = nil
-	}
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
-		defer cancel()
-		return config.Dial(ctx, address)
-	}
-	return &http.Transport{
-		TLSClientConfig: security,
-		DialContext:     dial,
-		Protocols:       protocols,
-		// values are transferred unchanged, so that Content-Length is the length of the value
-		DisableCompression:    true,
-		MaxIdleConns:          4 * config.MaxIdleConnections,
-		MaxIdleConnsPerHost:   config.MaxIdleConnections,
-		IdleConnTimeout:       60 * time.Second,
-		TLSHandshakeTimeout:   10 * time.Second,
-		ResponseHeaderTimeout: 0, // AttemptTimeout bounds it
-	}
 }

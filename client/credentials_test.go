@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestSecretsAreNotSentUnprotected: nobody between two machines may read them.
@@ -95,7 +97,11 @@ func TestWatchThatCannotBeSentEnds(t *testing.T) {
 	untrusted := httptest.NewTLSServer(nil)
 	defer untrusted.Close()
 	for after, want := range map[string]string{"1\n": "line break", "": "unknown authority"} {
-		for _, err := range connect(t, nil, untrusted.URL).Watch(testContext(t), WatchOptions{Key: "k", After: after}) {
+		c := connect(t, nil, untrusted.URL)
+		for event, err := range c.Watch(testContext(t), WatchOptions{Key: "k", After: after}) {
+			if event.Kind == wire.EventStale {
+				continue
+			}
 			var e *Error
 			if !errors.As(err, &e) || e.Attempts > wrongClusterRounds+1 || !strings.Contains(e.Error(), want) {
 				t.Errorf("got %v, want %q soon", err, want)

@@ -30,8 +30,8 @@ var (
 	ErrUnknownOutcome      = errors.New("outcome unknown")
 )
 
-// ErrClosed matches the error of a call to an embedded node that was closed.
-var ErrClosed = errors.New("the node is closed")
+// ErrClosed matches the error of a call after the client or its embedded node was closed.
+var ErrClosed = errors.New("the client or its embedded node is closed")
 
 // Error is the error of every method of Client. Only Backup and PartialBackup may instead return
 // the error of the caller's own function.

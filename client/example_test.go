@@ -203,12 +203,16 @@ func ExampleClient_Watch() {
 
 	for event, err := range c.Watch(ctx, client.WatchOptions{Prefix: "settings:"}) {
 		check(err)
-		if event.Kind != wire.EventReady {
+		switch event.Kind {
+		case wire.EventReady:
+			_, err = c.Put(ctx, "settings:theme", []byte("dark")) // usually by another program
+			check(err)
+		case wire.EventStale:
+			log.Println("changes may be missing until the next EventReady:", event.Cause)
+		default:
 			fmt.Println(event.Kind, event.Item.Key, string(event.Item.Value))
-			break
+			return
 		}
-		_, err = c.Put(ctx, "settings:theme", []byte("dark")) // usually by another program
-		check(err)
 	}
 	// Output: put settings:theme dark
 }

@@ -6,7 +6,7 @@ import "context"
 
 // QueueAlways makes all calls wait in batches until SendQueued, as if requests were under way.
 func (c *Client) QueueAlways() {
-	table, e := c.routes.freshTable(context.Background()), c.routes.endpoints[0]
+	table, e := c.routes.table.fresh(context.Background()), c.routes.endpoints[0]
 	for _, shard := range table.Slots {
 		for _, write := range []bool{false, true} {
 			c.batcher.queues[queueKey{e.Scheme, e.Host, e.User, int(shard), write}] = &queue{underWay: queueDepth}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The rules are under "An endpoint that hangs" in README.md.
+// The rules are under "An endpoint that hangs" in DESIGN.md.
 const (
 	// writeTrust is how long after an endpoint's last reply the client sends it writes without
 	// probing it first.
@@ -36,7 +36,7 @@ func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*ur
 	if !last.IsZero() && !r.localView && (!r.write || time.Since(last) < writeTrust) {
 		return 0
 	}
-	best := c.sender.probes.best(ctx, endpoints)
+	best, _ := c.sender.probes.best(ctx, endpoints)
 	if best != 0 {
 		c.leave(endpoints[0])
 	}
@@ -77,7 +77,11 @@ func (c *Client) attemptMonitored(ctx context.Context, r *request, endpoints []*
 func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 	for {
 		last := c.sender.probes.lastReply(endpoints[0])
-		isSuspect := time.Since(last) >= suspectAfter && c.sender.probes.best(ctx, endpoints) != 0
+		isSuspect := time.Since(last) >= suspectAfter
+		if isSuspect {
+			best, _ := c.sender.probes.best(ctx, endpoints)
+			isSuspect = best != 0
+		}
 		select {
 		case <-time.After(leaveAfter):
 		case <-ctx.Done():
@@ -101,6 +105,7 @@ func mayBeEndpointFailure(status int) bool {
 func (c *Client) leave(endpoint *url.URL) {
 	c.sender.probes.forget(endpoint)
 	c.routes.avoid(endpoint)
+	c.routes.fallback.review.start()
 }
 
 // startingAt returns the endpoints rotated so that the endpoint at index first comes first.

@@ -21,10 +21,15 @@ type fakeEndpoint struct {
 	hangs, isNotReady atomic.Bool
 	delay             atomic.Int64 // of replies other than to probes, in ns
 	probes, requests  atomic.Int32
+	servesTable       bool // otherwise requests for the slot table are refused, and not counted
 }
 
 func (e *fakeEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
+	if isForTable(r) && !e.servesTable {
+		http.NotFound(w, r)
+		return
+	}
 	if isProbe(r) {
 		e.probes.Add(1)
 	} else {
@@ -96,7 +101,7 @@ func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
 					t.Fatal("the first endpoint does not serve")
 				}
 				if state == "idle" {
-					time.Sleep(writeTrust)
+					time.Sleep(backgroundPause + writeTrust) // the client first fetches the slot table
 				}
 				endpoints[0].hangs.Store(true)
 				endpoints[1].hangs.Store(true)
@@ -203,7 +208,7 @@ func TestNextCallAvoidsAnEndpointThatFailed(t *testing.T) {
 		runInVirtualTime(t, name, func(t *testing.T) {
 			memory, second := new(pipenet.Network), new(fakeEndpoint)
 			first := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if !isProbe(r) {
+				if !isProbe(r) && !isForTable(r) {
 					test.reply(w, r)
 				}
 			})
@@ -230,6 +235,9 @@ func TestStateOfTheClusterComesFromAReadyEndpoint(t *testing.T) {
 	} {
 		runInVirtualTime(t, name, func(t *testing.T) {
 			c, endpoints := threeEndpoints(t)
+			for i := range endpoints {
+				endpoints[i].servesTable = name == "table"
+			}
 			for i := range endpoints {
 				if err := call(t.Context(), c); err != nil || endpoints[i].requests.Load() != 1 {
 					t.Fatalf("endpoint %d did not get the call: %v", i, err)

@@ -18,14 +18,18 @@ import (
 )
 
 // script answers the n-th request with its n-th step, the last step for good. It records what came.
-// Probes get 200, and do not count.
+// Probes get 200, and do not count. Nor do requests for the slot table, unless servesTable is set.
 type script struct {
 	mu    sync.Mutex
 	steps []http.HandlerFunc
 	seen  []seen
+
+	servesTable bool
 }
 
 func isProbe(r *http.Request) bool { return r.URL.Path == "/v1/health/ready" }
+
+func isForTable(r *http.Request) bool { return r.URL.Path == "/v1/cluster/table" }
 
 type seen struct {
 	method, uri string
@@ -34,7 +38,7 @@ type seen struct {
 }
 
 func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if isProbe(r) {
+	if isProbe(r) || (isForTable(r) && !s.servesTable) {
 		return
 	}
 	body, _ := io.ReadAll(r.Body)

@@ -9,18 +9,6 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Item is a key with its value, as read.
-type Item struct {
-	Key      string
-	Value    []byte
-	Revision uint64
-	// ExpiresIn is the approximate time until the key expires, or 0 if it does not expire.
-	ExpiresIn time.Duration
-	ExpiresAt time.Time    // the key's deadline; zero if the key has a TTL instead, or ExpiresIn is 0
-	Receipt   wire.Receipt // zero in listings
-	IsPrefix  bool         // Key is a common prefix and the other fields are zero; see ListOptions.Delimiter
-}
-
 // Written is the result of a write.
 type Written struct {
 	Revision uint64 // the key's new revision; 0 after a delete

@@ -134,7 +134,7 @@ func (l *lister) run(ctx context.Context) error {
 		if refused != nil {
 			return refused
 		}
-		r.consume = l.consume
+		r.consume, r.callerPaced = l.consume, true
 		if err := l.fetch(ctx, r); err != nil {
 			return err
 		}
@@ -192,14 +192,7 @@ func parseItem(line []byte) (Item, error) {
 	if err := json.Unmarshal(line, &e); err != nil {
 		return Item{}, fmt.Errorf("line of a listing: %w", err)
 	}
-	return Item{
-		Key:       string(e.Key),
-		Value:     e.Value,
-		Revision:  e.Revision,
-		ExpiresIn: wire.TimeLeft(e.TTL, e.ExpiresAt),
-		ExpiresAt: e.ExpiresAt,
-		IsPrefix:  e.Kind == wire.CommonPrefix,
-	}, nil
+	return itemOf(e), nil
 }
 
 // fetch reads one page. Config.Timeout restarts whenever a key arrives, because a long page may

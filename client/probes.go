@@ -2,11 +2,14 @@ package client
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // probeStagger is how long the prober waits for one endpoint before it also probes the next. The
@@ -18,7 +21,8 @@ const probeStagger = 250 * time.Millisecond
 type prober struct {
 	// ask sends one probe and returns the HTTP status, or 0 without a reply. It must have its own
 	// timeout.
-	ask func(*url.URL) (status int)
+	ask func(context.Context, *url.URL) (status int)
+	ctx context.Context // ends all probes
 
 	mu sync.Mutex // guards the fields below and the results of probes
 	// replied holds, for each host:port, the time of the last reply that showed the endpoint to be
@@ -34,8 +38,14 @@ type probe struct {
 	status int
 }
 
-func newProber(ask func(*url.URL) int) *prober {
-	return &prober{ask: ask, replied: map[string]time.Time{}, running: map[string]*probe{}, news: make(chan struct{})}
+func newProber(ctx context.Context, ask func(context.Context, *url.URL) int) *prober {
+	return &prober{
+		ask:     ask,
+		ctx:     ctx,
+		replied: map[string]time.Time{},
+		running: map[string]*probe{},
+		news:    make(chan struct{}),
+	}
 }
 
 // serves reports whether an HTTP status shows that an endpoint is working. A 4xx status counts as
@@ -65,15 +75,15 @@ func (p *prober) forget(endpoint *url.URL) {
 }
 
 // best probes the endpoints in order. It returns the index of the first endpoint that is ready or,
-// if none is ready, of an endpoint that replied at all. It returns 0 if no endpoint replies, or
-// when ctx ends.
-func (p *prober) best(ctx context.Context, endpoints []*url.URL) int {
+// if none is ready, of an endpoint that replied at all. It also returns that endpoint's HTTP
+// status. Both results are 0 if no endpoint replies, or when ctx ends.
+func (p *prober) best(ctx context.Context, endpoints []*url.URL) (index, status int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	probes := []*probe{p.start(endpoints[0])}
 	for ctx.Err() == nil {
 		if ready := slices.IndexFunc(probes, func(q *probe) bool { return serves(q.status) }); ready >= 0 {
-			return ready
+			return ready, probes[ready].status
 		}
 		replied := slices.IndexFunc(probes, func(q *probe) bool { return q.status != 0 })
 		last := probes[len(probes)-1]
@@ -83,12 +93,13 @@ func (p *prober) best(ctx context.Context, endpoints []*url.URL) int {
 		case len(probes) < len(endpoints):
 			probes = append(probes, p.start(endpoints[len(probes)]))
 		case replied >= 0 || probes[0].ended:
-			return max(replied, 0)
+			index = max(replied, 0)
+			return index, probes[index].status
 		default:
 			p.awaitNews(ctx, nil)
 		}
 	}
-	return 0
+	return 0, 0
 }
 
 // awaitNews waits until a probe ends, ctx ends or the timeout fires. The caller holds mu, which is
@@ -112,7 +123,7 @@ func (p *prober) start(endpoint *url.URL) *probe {
 	started := &probe{began: time.Now()}
 	p.running[endpoint.Host] = started
 	go func() {
-		status := p.ask(endpoint)
+		status := p.ask(p.ctx, endpoint)
 		p.noteReply(endpoint, status)
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -122,4 +133,34 @@ func (p *prober) start(endpoint *url.URL) *probe {
 		p.news = make(chan struct{})
 	}()
 	return started
+}
+
+// askReady sends a readiness check. It returns the HTTP status, or 0 without a reply, and the id of
+// the cluster that has replied.
+func (s *sender) askReady(ctx context.Context, endpoint *url.URL) (status int, cluster string) {
+	ctx, cancel := context.WithTimeout(ctx, min(s.config.ConnectTimeout, s.config.AttemptTimeout))
+	defer cancel()
+	response, _, err := s.roundTrip(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint)
+	if err != nil {
+		return 0, ""
+	}
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxProblem) // drain the body so that the connection can be reused
+	return response.StatusCode, response.Header.Get(wire.HeaderCluster)
+}
+
+// probeEndpoint returns the HTTP status of an endpoint's readiness check, or 0 without a reply.
+func (s *sender) probeEndpoint(ctx context.Context, endpoint *url.URL) (status int) {
+	status, _ = s.askReady(ctx, endpoint)
+	return status
+}
+
+// probeLearntNode is like probeEndpoint, but ignores a reply that does not come from the client's
+// cluster, because another program may have taken over the node's address.
+func (s *sender) probeLearntNode(ctx context.Context, node *url.URL) (status int) {
+	status, cluster := s.askReady(ctx, node)
+	if own := s.cluster.id.Load(); own == nil || *own != cluster {
+		return 0
+	}
+	return status
 }

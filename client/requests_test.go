@@ -124,15 +124,15 @@ func TestManagementCallsSendTheirRequests(t *testing.T) {
 	if _, err := c.Operation(ctx, "z"); !errors.Is(err, ErrNotFound) {
 		t.Error(err)
 	}
-	if _, err := c.Table(ctx); err == nil {
-		t.Error("a table that is no JSON was taken")
+	if _, err := c.Plan(ctx); err == nil {
+		t.Error("a plan that is no JSON was taken")
 	}
 	var lines []string
 	for _, r := range s.requests() {
 		lines = append(lines, r.method+" "+r.uri+" "+r.body)
 	}
 	want := `POST /v1/cluster/shards/1/transfer-leader {"to":"b"};POST /v1/cluster/shards/2/snapshot ;GET ` +
-		`/v1/operations/x%2Fy ;GET /v1/cluster ;GET /v1/operations/z ;GET /v1/cluster/table `
+		`/v1/operations/x%2Fy ;GET /v1/cluster ;GET /v1/operations/z ;GET /v1/cluster/plan `
 	if got := strings.Join(lines, ";"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}

@@ -37,11 +37,16 @@ func (c *Client) do(ctx context.Context, r *request) (*reply, *Error) {
 // doUnbounded is like do, but is limited only by ctx and the retry policy, not by Config.Timeout.
 // It tries the endpoints in turn, starting with the best.
 func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
+	ctx, release := c.lifetime.bind(ctx)
+	defer release()
 	past := &attempts{request: r, policy: c.config.Retry, start: time.Now()}
 	var endpoints []*url.URL
 	untried, triedAll := 0, false // endpoints left in this round; whether any round has tried them all
+	var learnt *url.URL           // the learnt node that was in use when this round began
 	for n := 0; ; n++ {
-		if untried <= 0 { // start a new round; the best endpoint may have changed
+		// In a new round, the best endpoint may be another endpoint.
+		if inUse := c.routes.fallback.node.Load(); untried <= 0 || inUse != learnt {
+			learnt = inUse
 			endpoints = c.routes.candidates(ctx, r)
 			untried = len(endpoints)
 		} else {
@@ -63,13 +68,13 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			return result, nil
 		}
 		failure.Attempts = n + 1
-		c.routes.failed(failure)
-		if mayBeEndpointFailure(failure.Status) && hadTime && ctx.Err() != context.Canceled {
-			c.routes.avoid(endpoint) // otherwise calls with a short deadline would never reach another endpoint
+		took := time.Since(begun)
+		if hadTime && ctx.Err() != context.Canceled {
+			c.noteFailure(ctx, r, endpoint, failure, took)
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
 			failure:   failure,
-			took:      time.Since(begun),
+			took:      took,
 			otherNext: len(endpoints) > 1,
 			triedAll:  triedAll,
 			endpoints: len(endpoints),
@@ -78,6 +83,23 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			return nil, final
 		}
 	}
+}
+
+// noteFailure lets later attempts and calls avoid the cause of a failed attempt.
+func (c *Client) noteFailure(ctx context.Context, r *request, endpoint *url.URL, failure *Error, took time.Duration) {
+	if r.failed != nil {
+		r.failed(failure)
+	}
+	c.routes.failed(failure)
+	if !mayBeEndpointFailure(failure.Status) {
+		c.routes.table.keepCurrent() // the cluster has answered, for example that a key is absent
+		return
+	}
+	c.routes.avoid(endpoint) // otherwise calls with a short deadline would never reach another endpoint
+	if failure.Problem != nil {
+		took = 0 // the endpoint has answered, so the next attempt need not wait for a better endpoint
+	}
+	c.routes.fallback.afterFailure(ctx, took)
 }
 
 // attempts summarizes the failed attempts of one operation.

@@ -7,31 +7,20 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// refreshPause is the least time between two fetches of the slot table.
-const refreshPause = time.Second
-
-// tableTimeout bounds one fetch of the slot table.
-const tableTimeout = 2 * time.Second
-
 // routes chooses the endpoints for a request. Its slot table and its record of leaders are only
 // hints. If they are outdated, the nodes forward the request.
 type routes struct {
-	config     *Config
-	endpoints  []*url.URL
-	preferred  atomic.Uint32 // index of the endpoint that answered last, or of the endpoint after one that failed
-	fetchTable func(context.Context) (wire.Table, error)
-
-	table   atomic.Pointer[wire.Table]
-	stale   atomic.Bool // the table may be outdated and must be fetched again
-	mu      sync.Mutex  // held while fetching
-	fetched time.Time   // when the last fetch began; guarded by mu
-	leaders sync.Map    // wire.Shard -> node id string
-	zone    zoneRoutes
+	config    *Config
+	endpoints []*url.URL
+	preferred atomic.Uint32 // index of the endpoint that answered last, or of the endpoint after one that failed
+	table     *tableCache
+	leaders   sync.Map // wire.Shard -> node id string
+	zone      zoneRoutes
+	fallback  fallback
 }
 
 // candidates lists the endpoints for r, best first. It is never empty.
@@ -39,6 +28,9 @@ func (rs *routes) candidates(ctx context.Context, r *request) []*url.URL {
 	var list []*url.URL
 	if rs.config.DirectRouting && r.receipted {
 		list = rs.directCandidates(ctx, r)
+	}
+	if node := rs.fallback.inUse(); node != nil {
+		list = append(list, node)
 	}
 	preferred := int(rs.preferred.Load())
 	for i := range rs.endpoints {
@@ -50,7 +42,7 @@ func (rs *routes) candidates(ctx context.Context, r *request) []*url.URL {
 // directCandidates lists the voters of the key's shard, with the last known leader first. For a
 // read, the replicas in the client's zone come before all others.
 func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
-	table := rs.freshTable(ctx)
+	table := rs.table.fresh(ctx)
 	shard, ok := wire.ShardOf(table, r.key)
 	if !ok {
 		return nil
@@ -77,38 +69,31 @@ func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 	})...)
 }
 
-// freshTable returns the slot table. It first fetches the table if it is missing or marked as
-// stale. While one caller fetches, other callers use the old table.
-func (rs *routes) freshTable(ctx context.Context) *wire.Table {
-	table := rs.table.Load()
-	if table != nil && !rs.stale.Load() {
-		return table
+// learnt lists the nodes in the slot table that are not configured endpoints. Nodes that are being
+// drained come last.
+func (rs *routes) learnt() []*url.URL {
+	table := rs.table.current.Load()
+	if table == nil {
+		return nil
 	}
-	if table != nil && !rs.mu.TryLock() {
-		return table
-	} else if table == nil {
-		rs.mu.Lock()
+	var staying, draining []*url.URL
+	for _, node := range table.Nodes {
+		u := rs.at(node.APIAddress)
+		switch {
+		case u == nil || slices.ContainsFunc(rs.endpoints, func(e *url.URL) bool { return e.Host == u.Host }):
+		case node.Draining:
+			draining = append(draining, u)
+		default:
+			staying = append(staying, u)
+		}
 	}
-	defer rs.mu.Unlock()
-	if time.Since(rs.fetched) < refreshPause {
-		return rs.table.Load()
-	}
-	rs.fetched = time.Now()
-	rs.stale.Store(false)
-	ctx, cancel := context.WithTimeout(ctx, tableTimeout)
-	defer cancel()
-	fetched, err := rs.fetchTable(ctx)
-	if err != nil { // the table is only a hint; without it the nodes forward requests
-		rs.stale.Store(true)
-		return rs.table.Load()
-	}
-	rs.table.Store(&fetched)
-	return &fetched
+	return append(staying, draining...)
 }
 
 // answered learns from a successful reply which endpoint works, which node leads the shard, and
 // whether the slot table is outdated.
 func (rs *routes) answered(r *request, endpoint *url.URL, receipt wire.Receipt) {
+	defer rs.table.keepCurrent()
 	for i, e := range rs.endpoints {
 		if e == endpoint {
 			rs.preferred.Store(uint32(i))
@@ -122,16 +107,15 @@ func (rs *routes) answered(r *request, endpoint *url.URL, receipt wire.Receipt) 
 			rs.leaders.Store(receipt.Shard, receipt.Node)
 		}
 	}
-	if table := rs.table.Load(); table != nil && receipt.Epoch > table.Epoch {
-		rs.stale.Store(true)
+	if table := rs.table.current.Load(); table != nil && receipt.Epoch > table.Epoch {
+		rs.table.stale.Store(true)
 	}
 }
 
 // failed marks the slot table as stale if the error of an attempt suggests that it is outdated.
 func (rs *routes) failed(e *Error) {
-	if e.notConnected || e.Code == wire.CodeWrongCluster || e.Code == wire.CodeNoLeader ||
-		e.Code == wire.CodeMisdirected {
-		rs.stale.Store(true)
+	if mayBeEndpointFailure(e.Status) || e.Code == wire.CodeMisdirected {
+		rs.table.stale.Store(true)
 	}
 }
 
@@ -141,7 +125,7 @@ func (rs *routes) avoid(endpoint *url.URL) {
 	if i := rs.preferred.Load(); rs.endpoints[i] == endpoint {
 		rs.preferred.CompareAndSwap(i, (i+1)%uint32(len(rs.endpoints)))
 	}
-	if table := rs.table.Load(); table != nil && rs.config.DirectRouting {
+	if table := rs.table.current.Load(); table != nil && rs.config.DirectRouting {
 		for shard, members := range table.Shards {
 			rs.avoidMember(shard, members, endpoint.Host)
 		}

@@ -41,6 +41,7 @@ func TestDirectRoutingAsksTheShard(t *testing.T) {
 		}
 		_ = json.NewEncoder(w).Encode(table)
 	})
+	front.servesTable = true
 	for range 3 {
 		if _, err := c.Put(testContext(t), "user:a", nil); err != nil {
 			t.Fatal(err)
@@ -82,7 +83,7 @@ func TestDirectRoutingLeavesASilentMember(t *testing.T) {
 		},
 	}
 	c, _ := serve(t, func(c *Config) { c.DirectRouting = true }, bare(http.StatusNotFound))
-	c.routes.table.Store(&table)
+	c.routes.table.current.Store(&table)
 	var err error
 	for range 20 { // on a slow machine, calls at the healthy member can fail too
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -118,7 +119,7 @@ func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.routes.table.Store(table)
+	c.routes.table.current.Store(table)
 	for key, want := range map[string]string{
 		"123456789": "127.0.0.1:2",
 		"9":         "127.0.0.1:1",

@@ -4,6 +4,7 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -112,7 +113,7 @@ func TestWatchLeavesANodeThatFallsSilent(t *testing.T) {
 	ready := value("event: ready\nid: x\ndata: {}\n\n")
 	var asked atomic.Int32
 	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if isProbe(req) {
+		if isProbe(req) || isForTable(req) {
 			return
 		}
 		asked.Add(1)
@@ -131,5 +132,50 @@ func TestWatchLeavesANodeThatFallsSilent(t *testing.T) {
 	}
 	if events != 2 || asked.Load() != 1 {
 		t.Errorf("%d events, and %d requests to the silent node", events, asked.Load())
+	}
+}
+
+// TestWatchReportsEachOutageOnce: the first connection ends after one second.
+func TestWatchReportsEachOutageOnce(t *testing.T) {
+	streamFor := func(d time.Duration, text string) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			value(text)(w, r)
+			_ = http.NewResponseController(w).Flush()
+			_ = sleep(r.Context(), d, 0)
+		}
+	}
+	const ready = "event: ready\nid: x\ndata: {}\n\n"
+	short, refused := streamFor(time.Second, ready), retrySoon(wire.CodeNotReady)
+	last := streamFor(time.Hour, "event: put\nid: y\ndata: {\"key\":\"a\"}\n\n"+ready)
+	for name, test := range map[string]struct {
+		steps []http.HandlerFunc
+		want  string // the events with their times in seconds
+	}{
+		"resumed at once": {[]http.HandlerFunc{short, last}, "ready@0 put@1 ready@1"},
+		"refused": {
+			[]http.HandlerFunc{short, refused, refused, refused, last}, "ready@0 stale@1 put@1 ready@1",
+		},
+		"no answer": {[]http.HandlerFunc{short, heldUntil(nil, nil), last}, "ready@0 stale@3 put@16 ready@16"},
+		"two outages": {
+			[]http.HandlerFunc{short, refused, short, refused, last}, "ready@0 stale@1 ready@1 stale@2 put@2 ready@2",
+		},
+	} {
+		runInVirtualTime(t, name, func(t *testing.T) {
+			c, _ := serveInMemory(t, nil, test.steps...)
+			var got []string
+			start := time.Now()
+			for event, err := range c.Watch(testContext(t), WatchOptions{Key: "a"}) {
+				if err != nil || (event.Cause != nil) != (event.Kind == wire.EventStale) || event.ID == "" {
+					t.Fatalf("after %s: %+v, %v", got, event, err)
+				}
+				got = append(got, fmt.Sprintf("%s@%d", event.Kind, time.Since(start)/time.Second))
+				if len(got) == len(strings.Fields(test.want)) {
+					break
+				}
+			}
+			if strings.Join(got, " ") != test.want {
+				t.Errorf("got %s, want %s", got, test.want)
+			}
+		})
 	}
 }

@@ -10,30 +10,20 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-const (
-	// zoneAvoidance is how long reads skip a replica in the client's zone after that replica has
-	// failed.
-	zoneAvoidance = 5 * time.Second
-	// zoneRefresh is how often a client with a zone fetches the slot table. The client has to poll,
-	// because no reply would tell it that its zone has gained a replica.
-	zoneRefresh = 30 * time.Second
-)
+// zoneAvoidance is how long reads skip a replica in the client's zone after that replica has
+// failed.
+const zoneAvoidance = 5 * time.Second
 
 // zoneRoutes is the state for routing reads to the replicas in Config.Zone.
 type zoneRoutes struct {
-	turn      atomic.Uint32
-	avoided   sync.Map                  // host:port -> the time.Time until which the replica is skipped
-	refreshed atomic.Pointer[time.Time] // when the table was last marked as stale for the periodic refresh
+	turn    atomic.Uint32
+	avoided sync.Map // host:port -> the time.Time until which the replica is skipped
 }
 
 // inZone lists the replicas of a shard that are in the client's zone and have not failed recently.
 // Each call rotates the list, which spreads the reads.
 func (rs *routes) inZone(table *wire.Table, shard wire.Shard) (list []*url.URL) {
 	now := time.Now()
-	if last := rs.zone.refreshed.Load(); last == nil || now.Sub(*last) > zoneRefresh {
-		rs.zone.refreshed.Store(&now)
-		rs.stale.CompareAndSwap(false, last != nil)
-	}
 	for _, member := range table.ReplicasInZone(shard, rs.config.Zone) {
 		until, hasFailed := rs.zone.avoided.Load(member.APIAddress)
 		if u := rs.at(member.APIAddress); u != nil && (!hasFailed || now.After(until.(time.Time))) {

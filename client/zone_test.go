@@ -16,7 +16,7 @@ func TestReadsGoToTheOwnZoneFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, func(c *Config) { c.DirectRouting, c.Zone = true, "near" }, "http://front:1")
 		at := func(name string) wire.Member { return wire.Member{ID: name, APIAddress: name + ":1"} }
-		c.routes.table.Store(&wire.Table{
+		c.routes.table.current.Store(&wire.Table{
 			SlotFunction: "last-byte",
 			Slots:        make([]wire.Shard, 256),
 			Shards:       map[wire.Shard][]wire.Member{0: {at("n1"), at("n2")}},
@@ -43,11 +43,8 @@ func TestReadsGoToTheOwnZoneFirst(t *testing.T) {
 		expect(false, "n2 r1 n1 front")
 		c.routes.avoid(&url.URL{Host: "r1:1"})
 		expect(false, "n2 n1 front")
-		time.Sleep(zoneRefresh + time.Second)
+		time.Sleep(zoneAvoidance + time.Second)
 		expect(false, "r1 n2 n1 front")
-		if !c.routes.stale.Load() {
-			t.Error("the table is not fetched again")
-		}
 	})
 	if _, err := New(Config{Endpoints: []string{"http://front:1"}, Zone: "near"}); err == nil {
 		t.Error("a zone without DirectRouting was accepted")

@@ -56,16 +56,18 @@ func (l *Leadership) Token() uint64 { return l.lock.Token() }
 func (l *Leadership) Condition() wire.Comparison { return l.lock.Condition() }
 
 // Lost returns a channel that is closed when another process may soon become the leader. Resign
-// also closes it.
+// and client.Client.Close also close it. Call Lost for each check; see lock.Lock.Lost.
 func (l *Leadership) Lost() <-chan struct{} { return l.lock.Lost() }
 
 // Resign gives up the leadership, so that another candidate can lead; see lock.Lock.Release.
 func (l *Leadership) Resign(ctx context.Context) error { return l.lock.Release(ctx) }
 
 // Observe yields the value of the current leader, or "" if there is none. It then yields the value
-// of each later leader, with "" between two leaders. It can miss leaders if the connection is lost
-// for a long time. The iteration ends after an error, such as the end of ctx. A reported leader may
-// have lost its leadership by now, or may never have learned that it was the leader.
+// of each later leader, with "" between two leaders. While the cluster cannot be reached (see
+// wire.EventStale), no leader is known, so Observe yields "", and afterwards the leader again. It
+// can miss leaders if the connection is lost for a long time. The iteration ends after an error,
+// such as the end of ctx. A reported leader may have lost its leadership by now, or may never have
+// learned that it was the leader.
 func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		prefix, base := splitKey(name)
@@ -102,6 +104,12 @@ func (o *observer) follow(events iter.Seq2[client.Event, error]) bool {
 			if o.last != "" && o.last != leader.ID && !o.yield("", nil) {
 				return false
 			}
+		case event.Kind == wire.EventStale:
+			if (!o.begun || o.last != "") && !o.yield("", nil) {
+				return false
+			}
+			o.begun, o.last = true, ""
+			continue
 		case event.Kind != wire.EventReady:
 			leader = lock.Holder{}
 		}

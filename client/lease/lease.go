@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/internal/deadline"
 	"github.com/kvorum/kvorum/client/wire"
 )
 
@@ -54,6 +55,7 @@ type Lease struct {
 	prefix string
 	id     string
 	ttl    time.Duration
+	valid  *deadline.Deadline // see Lost
 
 	mu   sync.Mutex // held during each call, so that a key is not attached while others are renewed
 	keys map[string]*ownedKey
@@ -69,9 +71,22 @@ func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Durati
 			ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}
 	l := &Lease{client: c, prefix: prefix, id: rand.Text(), ttl: ttl, keys: map[string]*ownedKey{}}
+	l.valid = deadline.New(l.deadline(time.Now()))
 	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl))
 	return l, err
 }
+
+// deadline returns the time until which the keys certainly exist, after a renewal that began at
+// begun. As for a lock, a tenth of the time to live is left for stopping and for clock drift.
+func (l *Lease) deadline(begun time.Time) time.Time { return begun.Add(l.ttl - l.ttl/10) }
+
+// Lost returns a channel that is closed when the lease may soon expire or has ended: when 90% of
+// the time to live has passed since the start of Grant or of the last KeepAlive that renewed all
+// remaining keys, when KeepAlive has returned ErrEnded, or when End was called. The channel stays
+// closed even if a later KeepAlive succeeds. Call Lost for each check instead of keeping the
+// channel. Lost reads the clock, so its result is right even in the first moment after a pause of
+// the process.
+func (l *Lease) Lost() <-chan struct{} { return l.valid.Passed() }
 
 // ID returns the random id of the lease. The key prefix+"lease:"+ID exists as long as the lease
 // does.
@@ -138,7 +153,13 @@ func (l *Lease) millisecondsLeft(ctx context.Context) (uint64, error) {
 func (l *Lease) KeepAlive(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	begun := time.Now()
 	lost, err := l.keepAlive(ctx)
+	if err == nil {
+		l.valid.Postpone(l.deadline(begun))
+	} else if errors.Is(err, ErrEnded) {
+		l.valid.End()
+	}
 	if len(lost) > 0 {
 		return errors.Join(&LostError{lost}, err)
 	}
@@ -159,6 +180,7 @@ func (l *Lease) keepAlive(ctx context.Context) (lost []string, err error) {
 // End atomically deletes all keys of the lease. Keys that the lease has lost are left unchanged.
 // End returns ErrEnded if the lease has already expired or was ended by an earlier call.
 func (l *Lease) End(ctx context.Context) error {
+	l.valid.End()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {

@@ -15,11 +15,13 @@
 //     holder assumes.
 //   - The channel of Lock.Lost is closed when 90% of the TTL has passed since the start of the last
 //     successful renewal. The remaining 10% is for stopping the work, and for clock drift.
+//     Lock.Lost reads the monotonic clock itself, so it does not depend on a timer having run.
 //   - A renewal never creates the key. It is conditional on the last revision that the holder
 //     knows. If the revision has changed, the holder reads the key, whose value contains a random
 //     id that is unique to one acquisition. If the id is the holder's own, the change was an
 //     earlier renewal whose reply was lost. Otherwise the lock is lost permanently.
-//   - If the reply to the creation is lost, the same id shows whether the creation succeeded.
+//   - If the reply to the creation is lost, the same id shows whether the creation succeeded. A
+//     caller that gives up waits a moment for that reply, and deletes the key if it has the id.
 //
 // Waiters get the lock in order of arrival. Their queue follows Lamport's bakery algorithm (A New
 // Solution of Dijkstra's Concurrent Programming Problem, 1974):

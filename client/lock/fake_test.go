@@ -98,6 +98,10 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.watch(w, r)
 		return
 	}
+	if r.URL.Path == "/v1/cluster/table" {
+		http.NotFound(w, r)
+		return
+	}
 	if r.URL.Path == "/v1/kv" {
 		wire.NewProblem(wire.CodeNoLeader, "said the fake cluster").Write(w)
 		return

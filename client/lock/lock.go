@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/internal/deadline"
 	"github.com/kvorum/kvorum/client/internal/namespace"
 	"github.com/kvorum/kvorum/client/wire"
 )
@@ -68,15 +69,17 @@ type Lock struct {
 	ttl    time.Duration
 	value  string // the value of the key: a Holder in JSON
 	token  uint64
-	lost   chan struct{}
-	stop   context.CancelFunc // ends the renewals
+	valid  *deadline.Deadline // passes when the lock counts as lost
 
-	leaving sync.WaitGroup // tracks the goroutine that deletes this caller's queue ticket
+	stop     context.CancelFunc // ends the renewals
+	renewing sync.WaitGroup     // tracks the goroutine that renews the lock
+	leaving  sync.WaitGroup     // tracks the goroutine that deletes this caller's queue ticket
+	forget   func()             // undoes the registration with client.Client.BeforeClose
+	released atomic.Bool        // this process certainly no longer holds the lock
 
-	// Only the renewing goroutine uses these fields until lost is closed. After that they never
-	// change.
+	// While the lock is being renewed, only the renewing goroutine uses these fields.
 	revision uint64    // the key's revision after the last renewal that is known to have succeeded
-	until    time.Time // when the lock counts as lost unless it is renewed
+	until    time.Time // the deadline that this renewal allows
 }
 
 // Acquire waits until it gets the lock or ctx ends. If ctx ends while another process holds the
@@ -84,10 +87,12 @@ type Lock struct {
 // *client.Error. If the outcome of that error is unknown, the lock may stay taken for the TTL
 // although no process holds it.
 //
-// Waiters get the lock in order of arrival. Acquire may return up to 2 s after ctx has ended,
-// because leaving the queue takes one more request.
+// Waiters get the lock in order of arrival. If ctx ends or the client is closed, Acquire leaves the
+// queue, and releases the lock if a request in flight has taken it. So Acquire may return up to 3 s
+// after ctx has ended.
 //
-// The lock is renewed until Release is called, even after ctx has ended.
+// Once Acquire has returned the lock, ctx no longer matters. The lock is renewed until Release is
+// called or the client is closed.
 func Acquire(ctx context.Context, c *client.Client, name string, o Options) (*Lock, error) {
 	return acquire(ctx, c, name, o, true)
 }
@@ -102,135 +107,40 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 	if err := o.complete(); err != nil {
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
-	a := &attempt{
-		Lock:   &Lock{client: c, key: o.key(name), ttl: o.TTL, lost: make(chan struct{})},
-		holder: o.Value,
-		wait:   wait,
-	}
-	a.waiter = newWaiter(c, a.key, o)
-	err := a.create(ctx)
-	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || (wait && errors.Is(err, ErrHeld))) {
-		if errors.Is(err, ErrHeld) {
-			a.waiter.awaitTurn(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	l, ended := &Lock{client: c, key: o.key(name), ttl: o.TTL}, make(chan struct{})
+	defer close(ended)
+	var err error
+	l.forget, err = c.BeforeClose(func(closing context.Context) {
+		cancel(client.ErrClosed)
+		select {
+		case <-ended:
+		case <-closing.Done():
+			return
 		}
-		err = a.follow(ctx)
-	}
-	if errors.Is(err, ErrHeld) && ctx.Err() == nil {
-		if item, e := a.client.Get(ctx, a.key); e == nil { // only to name the holder in the error
-			err = fmt.Errorf("%w: %s", ErrHeld, describe(item.Value))
+		if l.valid != nil {
+			_ = l.release(closing) // if this fails, the lock expires
 		}
-	}
-	if err != nil && ctx.Err() != nil && a.held != nil {
-		err = fmt.Errorf("%w: %w", a.held, context.Cause(ctx))
-	}
+	})
 	if err != nil {
-		a.waiter.leave(ctx)
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
-	a.leaving.Add(1)
+	a := &attempt{Lock: l, holder: o.Value, wait: wait, waiter: newWaiter(c, l.key, o)}
+	err = a.take(ctx)
+	l.leaving.Add(1)
 	go func() { // deleting the ticket can take longer than the lock's TTL
-		defer a.leaving.Done()
+		defer l.leaving.Done()
 		a.waiter.leave(ctx)
 	}()
-	keeping, stop := context.WithCancel(context.WithoutCancel(ctx))
-	a.stop = stop
-	go a.keep(keeping)
-	return a.Lock, nil
-}
-
-// errLookAgain means that the state of the lock's key is unknown, so the caller must read it again
-// with a new watch.
-var errLookAgain = errors.New("the state of the lock is not known")
-
-// attempt is a Lock that is not yet acquired.
-type attempt struct {
-	*Lock
-	holder  string
-	wait    bool
-	waiter  *waiter
-	held    error    // nil, or an ErrHeld that says who has the lock
-	unknown []string // the values of earlier creations with an unknown outcome, which may still take effect
-}
-
-// create takes the lock if nobody has it and nobody is ahead in its queue, or returns ErrHeld.
-func (a *attempt) create(ctx context.Context) error {
-	if !a.waiter.isFirst(ctx) {
-		a.held = ErrHeld
-		return ErrHeld
+	if err != nil {
+		a.abandon(ctx)
+		l.leaving.Wait()
+		l.forget()
+		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
-	a.value = newHolder(a.holder)
-	begun := time.Now()
-	written, err := a.client.Create(ctx, a.key, []byte(a.value), client.TTL(a.ttl))
-	switch {
-	case errors.Is(err, client.ErrPreconditionFailed) && a.wasCreatedLate(ctx):
-		return errLookAgain
-	case errors.Is(err, client.ErrPreconditionFailed):
-		a.held = ErrHeld
-		return ErrHeld
-	case errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil:
-		a.unknown = append(a.unknown, a.value)
-		return fmt.Errorf("%w: %w", errLookAgain, err)
-	case err != nil:
-		return err
-	}
-	a.token, a.revision = written.Revision, written.Revision
-	if a.until = a.deadline(begun); time.Until(a.until) > a.ttl/2 {
-		return nil
-	}
-	return a.adopt(ctx, written.Revision) // the reply took so long that the lock must be renewed before it is used
-}
-
-// wasCreatedLate reports whether the key was created by one of this attempt's earlier requests,
-// whose outcome was unknown.
-func (a *attempt) wasCreatedLate(ctx context.Context) bool {
-	if len(a.unknown) == 0 {
-		return false
-	}
-	item, err := a.client.Get(ctx, a.key, client.Consistency(wire.Linearizable))
-	return err == nil && slices.Contains(a.unknown, string(item.Value))
-}
-
-// adopt takes ownership of a key that this attempt created some time ago, by renewing it. It
-// returns errLookAgain if the key has expired since.
-func (a *attempt) adopt(ctx context.Context, revision uint64) error {
-	a.token, a.revision, a.held = revision, revision, nil
-	err := a.renew(ctx)
-	if errors.Is(err, errLost) {
-		return errLookAgain
-	}
-	return err
-}
-
-// follow watches the key, and tries to take the lock when it is free. It returns ErrHeld if the
-// lock is held and the caller does not want to wait, or if another process gets there first. It
-// returns errLookAgain if it must be called again.
-func (a *attempt) follow(ctx context.Context) error {
-	free := true
-	for event, err := range a.client.Watch(ctx, client.WatchOptions{Key: a.key}) {
-		switch {
-		case errors.Is(err, client.ErrWatchGap):
-			return fmt.Errorf("%w: %w", errLookAgain, err)
-		case err != nil:
-			return err
-		case event.Kind == wire.EventPut:
-			if slices.Contains(a.unknown, string(event.Item.Value)) {
-				a.value = string(event.Item.Value)
-				return a.adopt(ctx, event.Item.Revision)
-			}
-			free, a.held = false, fmt.Errorf("%w: %s", ErrHeld, describe(event.Item.Value))
-			continue
-		case event.Kind != wire.EventReady:
-			free = true
-		}
-		if free {
-			a.held = nil
-			return a.create(ctx)
-		}
-		if !a.wait {
-			return ErrHeld
-		}
-	}
-	return errLookAgain
+	l.startRenewals(ctx)
+	return l, nil
 }
 
 // Token returns a fencing token: a number that is higher than the tokens of all earlier holders of
@@ -243,17 +153,41 @@ func (l *Lock) Condition() wire.Comparison {
 	return wire.Comparison{Key: []byte(l.key), HasValue: true, Value: []byte(l.value)}
 }
 
-// Lost returns a channel that is closed when another process may soon get the lock. At that point
-// at least a tenth of the TTL is left to stop the work. Release also closes the channel.
-func (l *Lock) Lost() <-chan struct{} { return l.lost }
+// Lost returns a channel that is closed when another process may soon get the lock. Unless the
+// process was paused, a tenth of the TTL is then left to stop the work. Releasing the lock also
+// closes the channel.
+//
+// Call Lost for each check instead of keeping the channel. Lost reads the clock, so its result is
+// right even in the first moment after a pause of the process.
+func (l *Lock) Lost() <-chan struct{} { return l.valid.Passed() }
 
 // Release releases the lock. If it returns nil, this process certainly no longer holds the lock. If
-// it returns an error, the lock becomes free after the TTL at the latest. Pass a live context: if
-// ctx has already ended, Release cannot delete the key.
+// it returns an error, the lock becomes free after the TTL at the latest. Release keeps trying for
+// 2 s after ctx has ended, so it can be deferred with the context of work that was cancelled.
 func (l *Lock) Release(ctx context.Context) error {
+	defer l.forget()
+	ctx, cancel := outlast(ctx, cleanupTimeout)
+	defer cancel()
+	return l.release(ctx)
+}
+
+func (l *Lock) release(ctx context.Context) error {
 	defer l.leaving.Wait() // wait until the queue ticket is deleted, because it would delay the next waiter
+	l.valid.End()
 	l.stop()
-	<-l.lost
+	l.renewing.Wait()
+	if l.released.Load() {
+		return nil
+	}
+	err := l.deleteKey(ctx)
+	if err == nil {
+		l.released.Store(true)
+	}
+	return err
+}
+
+// deleteKey deletes the key if it still has this lock's value.
+func (l *Lock) deleteKey(ctx context.Context) error {
 	for revision := l.revision; ; {
 		_, err := l.client.Delete(ctx, l.key, client.IfRevision(revision))
 		switch {

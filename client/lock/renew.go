@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/internal/deadline"
 	"github.com/kvorum/kvorum/client/wire"
 )
 
@@ -17,20 +18,34 @@ var errLost = errors.New("the lock is lost")
 // request and the reply.
 func (l *Lock) deadline(begun time.Time) time.Time { return begun.Add(l.ttl - l.ttl/10) }
 
+// startRenewals makes a key that the caller has created a valid lock.
+func (l *Lock) startRenewals(ctx context.Context) {
+	l.valid = deadline.New(l.until)
+	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
+	l.renewing.Add(1)
+	go func() {
+		defer l.renewing.Done()
+		defer l.stop()
+		l.keep(ctx)
+		if l.valid.End(); ctx.Err() == nil {
+			l.forget() // the lock is lost, and the caller may never call Release
+		}
+	}()
+}
+
 // keep renews the lock until it is lost or ctx ends.
 func (l *Lock) keep(ctx context.Context) {
-	defer close(l.lost)
-	defer l.stop()
 	for {
 		if pause(ctx, l.ttl/3) != nil {
 			return
 		}
-		inTime, cancel := context.WithDeadline(ctx, l.until)
+		inTime, cancel := context.WithDeadline(ctx, l.valid.Time())
 		err := l.renew(inTime)
 		cancel()
 		if err != nil {
 			return
 		}
+		l.valid.Postpone(l.until)
 	}
 }
 

@@ -152,6 +152,7 @@ func (w *waiter) awaitRemoval(ctx context.Context, key string) {
 		case err != nil:
 			_ = pause(ctx, retryPause)
 			return
+		case event.Kind == wire.EventStale: // the watch resumes, or recheckInterval passes
 		case event.Kind == wire.EventPut:
 			present = true
 		case event.Kind != wire.EventReady || !present:

@@ -132,8 +132,11 @@ func (q *Queue) takeNext(ctx context.Context) (*Job, error) {
 // takeAfter tries to take the job that a watch event has made available. It returns nil if it gets
 // no job.
 func (q *Queue) takeAfter(ctx context.Context, event client.Event) (*Job, error) {
-	if event.Kind == wire.EventReady { // a job may have been added before the watch began
+	switch event.Kind {
+	case wire.EventReady: // a job may have been added before the watch began
 		return q.takeFirst(ctx)
+	case wire.EventStale: // the watch resumes by itself
+		return nil, nil
 	}
 	if id, isJob := strings.CutPrefix(event.Item.Key, q.jobs); isJob && event.Kind == wire.EventPut {
 		return q.take(ctx, id)

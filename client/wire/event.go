@@ -7,10 +7,13 @@ const (
 	EventPut     = "put"     // the key was written, or existed when the watch started
 	EventDeleted = "deleted" // the key was deleted
 	EventExpired = "expired" // the key's time to live was over, or its deadline has passed
-	// EventReady means that all existing keys have been sent, and only changes follow. Its data is
-	// {}.
+	// EventReady means that the watcher's copy is current: all existing keys have been sent or,
+	// after a resume, all missed changes. Its data is {}.
 	EventReady = "ready"
 	EventEnd   = "end" // the stream ends; its data is a Problem that says why
+	// EventStale means that the watcher's copy may be outdated until the next EventReady. Nodes do
+	// not send it; clients create it when they cannot resume a watch at once.
+	EventStale = "stale"
 )
 
 // PathKey begins the path of each request for one key.

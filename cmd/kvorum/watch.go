@@ -24,6 +24,7 @@ type watchCmd struct {
 func (*watchCmd) Help() string {
 	return `Each line is put, deleted or expired, the key, and its value. The keys that exist come first, then a line
 "ready", then each change as it happens, until Ctrl-C. After a lost connection the command resumes where it was.
+If that does not succeed at once, it prints "stale" and the reason, and later "ready" when it is up to date again.
 
     kvorum watch user:a
     kvorum watch --prefix user: --from-now --json`
@@ -68,8 +69,11 @@ func (c *watchCmd) line(p *program, event client.Event) string {
 	if c.JSON {
 		return eventJSON(event)
 	}
-	if event.Kind == wire.EventReady {
+	switch event.Kind {
+	case wire.EventReady:
 		return event.Kind
+	case wire.EventStale:
+		return event.Kind + "\t" + p.printable(oneLine(event.Cause))
 	}
 	columns := []string{event.Kind, p.printable(event.Item.Key)}
 	if event.Kind == wire.EventPut {
@@ -84,8 +88,12 @@ func (c *watchCmd) line(p *program, event client.Event) string {
 // eventJSON is the data of an event as the servers send it, with its kind in the field "event".
 func eventJSON(event client.Event) string {
 	kind := fmt.Sprintf(`{"event":%q`, event.Kind)
-	if event.Kind == wire.EventReady {
+	switch event.Kind {
+	case wire.EventReady:
 		return kind + "}"
+	case wire.EventStale:
+		cause, _ := json.Marshal(event.Cause.Error()) // encoding a string cannot fail
+		return kind + `,"cause":` + string(cause) + "}"
 	}
 	data := wire.KeyEvent{Entry: entryOf(event.Item), HasValue: event.Kind == wire.EventPut}
 	if event.Previous != nil {

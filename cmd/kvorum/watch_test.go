@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
@@ -83,3 +85,11 @@ func TestWatchPrintsEvents(t *testing.T) {
 }
 
 var revisions = regexp.MustCompile(`"revision":[0-9]+`)
+
+func TestWatchPrintsWhyItIsStale(t *testing.T) {
+	event := client.Event{Kind: wire.EventStale, Cause: errors.New("no connection")}
+	text, inJSON := (&watchCmd{}).line(&program{}, event), eventJSON(event)
+	if text != "stale\tno connection" || inJSON != `{"event":"stale","cause":"no connection"}` {
+		t.Errorf("got %q and %s", text, inJSON)
+	}
+}

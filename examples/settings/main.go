@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
@@ -43,10 +44,13 @@ func followOnce(ctx context.Context, c *client.Client, apply func(settings map[s
 		switch event.Kind {
 		case wire.EventPut:
 			settings[name] = string(event.Item.Value)
+		case wire.EventDeleted, wire.EventExpired:
+			delete(settings, name)
 		case wire.EventReady:
 			complete = true
-		default: // deleted or expired
-			delete(settings, name)
+		case wire.EventStale: // the program keeps its last settings until the watch is ready again
+			log.Println("the settings may be outdated:", event.Cause)
+			complete = false
 		}
 		if complete {
 			apply(settings)

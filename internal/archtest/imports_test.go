@@ -112,9 +112,12 @@ func importRules() map[string]importRule {
 			[]string{"client", "internal/archive", "internal/atomicfile", "internal/await", "store", "client/wire"},
 			none,
 		},
+		"client/internal/deadline":  {none, none},
 		"client/internal/namespace": {none, none},
-		"client/lease":              {[]string{"client", "client/wire"}, none},
-		"client/lock":               {[]string{"client", "client/internal/namespace", "client/wire"}, none},
+		"client/lease":              {[]string{"client", "client/internal/deadline", "client/wire"}, none},
+		"client/lock": {
+			[]string{"client", "client/internal/deadline", "client/internal/namespace", "client/wire"}, none,
+		},
 		"client/election": {
 			[]string{"client", "client/internal/namespace", "client/lock", "client/wire"}, none,
 		},

@@ -40,7 +40,7 @@ func opensSockets(pkg, name string) string {
 // allowedSockets are files outside network/ that open sockets, each with the reason.
 func allowedSockets() map[string]string {
 	return map[string]string{
-		"client/config.go": "the client is a module of its own; in the simulator it is given network.Dial",
+		"client/connections.go": "the client is a module of its own; in the simulator it is given network.Dial",
 		"jepsen-lite/internal/netns/inside_linux.go": "a probe of one direction of a link is a datagram, " +
 			"and network/ has none: kvorum speaks none",
 	}

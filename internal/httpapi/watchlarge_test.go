@@ -53,7 +53,8 @@ func (c watchedCopy) apply(t *testing.T, e client.Event) {
 	}
 }
 
-// follow applies one event in each interval until it has applied the event of the given kind and key.
+// follow applies one event in each interval until it has applied the event of the given kind and
+// key.
 func (c watchedCopy) follow(w *watched, interval time.Duration, kind, key string) {
 	w.t.Helper()
 	for {

@@ -39,9 +39,9 @@ func BenchmarkSharedClient(b *testing.B) {
 	key := func(i int) string { return "key:" + strconv.Itoa(i*7919%keys) }
 	connect := func(address string, alone bool) *client.Client {
 		kv, err := client.New(client.Config{
-			Endpoints:          []string{"http://" + address},
-			DisableAutoBatch:   alone,
-			MaxIdleConnections: 256,
+			Endpoints:        []string{"http://" + address},
+			DisableAutoBatch: alone,
+			MaxConnections:   256,
 		})
 		if err != nil {
 			b.Fatal(err)

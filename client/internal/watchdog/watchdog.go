@@ -4,7 +4,6 @@ package watchdog
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"time"
 )
@@ -16,13 +15,22 @@ type Watchdog struct {
 	timer *time.Timer
 }
 
-// New makes a watchdog that is stopped. Once started, it calls cancel after limit; the cause wraps
-// context.DeadlineExceeded. With a limit of 0 it never does.
+// Silence is the cause with which a Watchdog cancels. It matches context.DeadlineExceeded.
+type Silence struct{ limit time.Duration }
+
+func (s Silence) Error() string {
+	return "no answer within " + s.limit.String() + ": " + context.DeadlineExceeded.Error()
+}
+
+func (Silence) Unwrap() error { return context.DeadlineExceeded }
+
+// New makes a watchdog that is stopped. Once started, it calls cancel after limit; the cause is a
+// Silence. With a limit of 0 it never does.
 func New(limit time.Duration, cancel context.CancelCauseFunc) *Watchdog {
 	// A timer cannot be created in the stopped state, so create it with the longest possible
 	// duration and stop it immediately.
 	timer := time.AfterFunc(math.MaxInt64, func() {
-		cancel(fmt.Errorf("no answer within %s: %w", limit, context.DeadlineExceeded))
+		cancel(Silence{limit})
 	})
 	timer.Stop()
 	return &Watchdog{limit: limit, timer: timer}

@@ -32,7 +32,10 @@ func TestEndpointsComeFromTheEnvironment(t *testing.T) {
 func TestWatchSaysThatNoNodeRuns(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context()) // a deadline would end the attempts, too
 	defer time.AfterFunc(20*time.Second, cancel).Stop()
-	for _, err := range clientOf(t, "127.0.0.1:1").Watch(ctx, client.WatchOptions{Key: "k"}) {
+	for event, err := range clientOf(t, "127.0.0.1:1").Watch(ctx, client.WatchOptions{Key: "k"}) {
+		if err == nil {
+			err = event.Cause // of the event "stale", which comes first
+		}
 		if !errors.Is(err, client.ErrUnavailable) || ctx.Err() != nil {
 			t.Error(err)
 		}

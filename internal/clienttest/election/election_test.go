@@ -112,3 +112,34 @@ func TestObserverSeesNoLeaderBetweenTwoAfterAGap(t *testing.T) {
 		t.Errorf("saw %q, want %q", seen, want)
 	}
 }
+
+// TestObserverKnowsNoLeaderDuringAnOutage: the first connection ends, and the second is refused.
+func TestObserverKnowsNoLeaderDuringAnOutage(t *testing.T) {
+	const put = "event: put\ndata: " + `{"key":"election:e","value":"{\"value\":\"a\",\"id\":\"1\"}"}` + "\n\n"
+	const ready = "event: ready\nid: 1\ndata: {}\n\n"
+	var requests atomic.Int32
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != wire.PathWatch:
+		case requests.Add(1) == 1:
+			fmt.Fprint(w, put+ready)
+		case requests.Load() == 2:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			fmt.Fprint(w, ready)
+		}
+	}))
+	defer node.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	var seen []string
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{node.URL}})
+	for leader, err := range election.Observe(ctx, c, "e") {
+		if seen = append(seen, leader); err != nil || len(seen) == 3 {
+			break
+		}
+	}
+	if !slices.Equal(seen, []string{"a", "", "a"}) {
+		t.Errorf("the observer saw %q", seen)
+	}
+}

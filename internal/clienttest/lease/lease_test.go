@@ -123,3 +123,20 @@ func testLateKeyDoesNotOutliveTheLease(t *testing.T) {
 		t.Errorf("the lease has 2s left, and its key %v: %v", item.ExpiresIn, err)
 	}
 }
+
+func TestLostComesBeforeTheLeaseExpires(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		l, err := lease.Grant(t.Context(), connect(t), "", 10*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second) // virtual time
+		renewed := time.Now()
+		if err := l.KeepAlive(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if <-l.Lost(); time.Since(renewed) != 9*time.Second {
+			t.Error("the lease is lost after", time.Since(renewed))
+		}
+	})
+}

@@ -157,3 +157,30 @@ func TestAcquireDoesNotWaitForTheDeletionOfItsTicket(t *testing.T) {
 		}
 	})
 }
+
+// TestClosedClientLeavesNoKeys: one client holds a lock, and waits for a lock of another client.
+func TestClosedClientLeavesNoKeys(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		cluster := testcluster.StartInMemory(t)
+		other, closing := testcluster.Connect(t, cluster), testcluster.Connect(t, cluster)
+		hold(t, other, func() {
+			if _, err := lock.Acquire(t.Context(), closing, "b", lock.Options{}); err != nil {
+				t.Fatal(err)
+			}
+			waited := make(chan error, 1)
+			go func() {
+				_, err := lock.Acquire(context.Background(), closing, "a", lock.Options{})
+				waited <- err
+			}()
+			time.Sleep(time.Second) // virtual time
+			before, _ := other.Count(t.Context(), client.ListOptions{})
+			_ = closing.Close()
+			if after, err := other.Count(t.Context(), client.ListOptions{}); before != 3 || after != 1 {
+				t.Errorf("%d keys before Close, and %d after it: %v", before, after, err)
+			}
+			if err := <-waited; !errors.Is(err, client.ErrClosed) {
+				t.Error("the waiter:", err)
+			}
+		})
+	})
+}

@@ -33,9 +33,10 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for i, key := range b.Keys {
+		endpoint := b.Endpoints[i%len(b.Endpoints)]
 		cl, err := client.New(client.Config{
-			Endpoints:      []string{b.Endpoints[i%len(b.Endpoints)]},
-			Dial:           network.Dial,
+			Endpoints:      []string{endpoint},
+			Dial:           dialOnly(network.Dial, endpoint),
 			Token:          b.Token,
 			TLS:            b.TLS,
 			Timeout:        b.Limit,

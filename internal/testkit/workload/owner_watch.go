@@ -117,6 +117,9 @@ func (w *ownerWatcher) follow() error {
 		if err != nil {
 			return err
 		}
+		if event.Kind == wire.EventStale {
+			continue
+		}
 		if options.AllKeys && event.Kind != wire.EventReady && !strings.HasPrefix(event.Item.Key, o.prefix) {
 			continue
 		}
@@ -307,6 +310,9 @@ func (w *ownerWatcher) catchUp() {
 			if o.check(err); err != nil {
 				o.succeededIf(errors.Is(err, client.ErrWatchGap), WatchGap)
 				return
+			}
+			if event.Kind == wire.EventStale {
+				continue
 			}
 			if o.report(w.see(event)); event.Kind == wire.EventReady {
 				return

@@ -199,7 +199,9 @@ func (u *tokenUser) unfinishedAt(node int) error {
 				t.name, isValid, u.Endpoints[node], got)
 		}
 	}
-	c := u.newClient(node, func(c *client.Config) { c.Endpoints = c.Endpoints[:1] })
+	c := u.newClient(node, func(c *client.Config) {
+		c.Endpoints, c.Dial = c.Endpoints[:1], dialOnly(c.Dial, c.Endpoints[0])
+	})
 	defer c.Close()
 	list, err := c.Tokens(context.Background())
 	if err != nil {

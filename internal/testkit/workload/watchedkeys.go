@@ -261,6 +261,9 @@ func (p *application) follow(prefix, after string, see func(client.Event) bool) 
 			}
 			break
 		}
+		if event.Kind == wire.EventStale {
+			continue
+		}
 		if event.ID != "" {
 			after = event.ID
 		}

@@ -210,9 +210,13 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 	if !isDirect {
 		c.Zone = ""
 	}
+	dial := network.Dial
+	if c.EndpointsOnly {
+		dial = dialOnly(dial, turned...)
+	}
 	config := client.Config{
 		Endpoints:      turned,
-		Dial:           network.Dial,
+		Dial:           dial,
 		Token:          c.Token,
 		TLS:            c.TLS,
 		Timeout:        c.OperationTimeout,
