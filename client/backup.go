@@ -61,8 +61,8 @@ func (r timeoutReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// PrepareRestore prepares an empty cluster for a restore. The keys are then written with "restore"
-// operations of Batch, which must carry the same baseRevision. PrepareRestore is safe to repeat. It
+// PrepareRestore prepares an empty cluster for a restore. The keys are then written with Batch and
+// OpRestore, which must carry the same baseRevision. PrepareRestore is safe to repeat. It
 // returns ErrConflict if the cluster is not empty.
 func (c *Client) PrepareRestore(ctx context.Context, baseRevision uint64) error {
 	r := &request{operation: "restore", method: http.MethodPost, path: "/v1/restore", write: true, repeatable: true}

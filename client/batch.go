@@ -13,51 +13,79 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// Batch sends many independent operations in one request and returns their results in the same
-// order. Operations on the same key take effect in order. Operations on different keys are neither
-// ordered nor atomic. Each result has its own outcome, so check all results, even if Batch returns
-// an error. An error means that some results did not arrive. These results have status 0 and the
-// outcome unknown (for writes) or not-applied (for gets).
+// Batch sends up to wire.MaxBatchOperations independent operations in one request. It always
+// returns one result for each operation, in the same order. Operations on the same key take effect
+// in order. Operations on different keys are neither ordered nor atomic. Each result has its own
+// outcome, so check Result.Err of all results. An error of Batch itself means that some results did
+// not arrive. These results have the outcome unknown if a write may have been applied, and
+// otherwise not-applied.
 //
 // If a reply is lost, Batch retries the request, and each write is executed at most once. The
 // exception is a batch with two operations on the same key, because a retry could change their
 // order. Such a batch is retried only if none of it was executed. Option: OnlyThisCall.
-func (c *Client) Batch(
-	ctx context.Context, operations []wire.BatchOperation, list ...Option,
-) ([]wire.BatchResult, error) {
+func (c *Client) Batch(ctx context.Context, operations []Op, list ...Option) ([]Result, error) {
+	results := make([]Result, len(operations))
+	lines := make([]wire.BatchOperation, 0, len(operations))
+	for i, operation := range operations {
+		if invalid := operation.check(); invalid != nil {
+			results[i] = Result{Key: operation.Key(), Outcome: wire.NotApplied, Err: invalid}
+		} else {
+			lines = append(lines, operation.line)
+		}
+	}
+	b := newBatch(lines)
+	failure := c.sendBatch(ctx, b, c.optionsOf(list))
+	sent := 0
+	for i := range results {
+		if results[i].Err == nil {
+			results[i] = resultOf(&b.operations[sent], &b.results[sent], failure)
+			sent++
+		}
+	}
+	if failure != nil {
+		return results, failure
+	}
+	return results, nil
+}
+
+// sendBatch executes a batch, and stores its results in b.
+func (c *Client) sendBatch(ctx context.Context, b *batch, o options) *Error {
 	const name = "batch"
+	operations := b.given
 	if len(operations) > wire.MaxBatchOperations {
-		return nil, refuse(name, "", wire.CodeValueTooLarge,
+		return refuse(name, "", wire.CodeValueTooLarge,
 			fmt.Sprintf("%d operations, at most %d are allowed", len(operations), wire.MaxBatchOperations))
 	}
-	o := c.optionsOf(list)
 	if e := o.checkForSeveralKeys(name); e != nil {
-		return nil, e
+		return e
 	}
 	if o.isRepeatable() || o.emptyIdempotencyKey {
-		return nil, refuse(name, "", wire.CodeInvalidRequest,
+		return refuse(name, "", wire.CodeInvalidRequest,
 			"a batch takes no idempotency key and no write id as an option: set them in its operations")
+	}
+	if len(operations) == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	b := newBatch(operations)
 	keysDiffer := haveDifferentKeys(operations)
 	if keysDiffer && c.config.needsWriteIDs() {
 		if err := b.takeWriteIDs(ctx, &c.writers); err != nil {
-			return b.results, b.finalError(o, noWriter(name, "", err))
+			return b.finalError(o, noWriter(name, "", err))
 		}
 		defer b.releaseWriteIDs(&c.writers)
 	}
 	body, err := encodeBatch(b.operations)
 	if err != nil {
-		return nil, refuse(name, "", wire.CodeInvalidRequest, err.Error())
+		return refuse(name, "", wire.CodeInvalidRequest, err.Error())
 	}
 	r := batchRequest(body, writes(operations))
 	r.repeatable = keysDiffer && !slices.ContainsFunc(b.operations, isUnidentifiedWrite)
+	r.firstKey = string(operations[0].Key)
 	r.consume, r.unknown = b.consume, b.missing
 	r.failedInBody = func() bool { return slices.ContainsFunc(b.results, hasEndpointFailure) }
 	_, failure := c.doUnbounded(ctx, r)
-	return b.results, b.finalError(o, failure)
+	return b.finalError(o, failure)
 }
 
 func hasEndpointFailure(result wire.BatchResult) bool {
@@ -205,7 +233,7 @@ func (b *batch) missing() {
 // a write's id or idempotency key, and the write failed before a server looked for an earlier
 // execution, an earlier call may have applied the write. Its outcome then becomes unknown, unless
 // OnlyThisCall is set. failure may be nil.
-func (b *batch) finalError(o options, failure *Error) error {
+func (b *batch) finalError(o options, failure *Error) *Error {
 	for i, operation := range b.given {
 		result := &b.results[i]
 		isUnchecked := result.Outcome == wire.NotApplied && (result.Problem == nil || result.Problem.Code.IsTemporary())
@@ -216,9 +244,6 @@ func (b *batch) finalError(o options, failure *Error) error {
 		if failure != nil {
 			failure.Outcome = wire.Unknown
 		}
-	}
-	if failure == nil {
-		return nil
 	}
 	return failure
 }

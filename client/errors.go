@@ -113,6 +113,8 @@ func (e *Error) Is(target error) bool {
 		return e.Code == wire.CodeIdempotencyMismatch
 	case ErrTransactionConflict:
 		return e.Code == wire.CodeTransactionConflict
+	case ErrValueNotKept:
+		return e.Code == wire.CodeValueNotKept
 	case ErrWatchGap:
 		return e.Code == wire.CodeWatchGap
 	case ErrWrongCluster:

@@ -172,9 +172,9 @@ func ExampleClient_Batch() {
 	ctx, c := context.Background(), connect()
 	defer c.Close()
 
-	results, err := c.Batch(ctx, []wire.BatchOperation{
-		{Op: "put", Key: []byte("user:a"), Value: []byte("Ada")},
-		{Op: "put", Key: []byte("user:b"), Value: []byte("Bob"), IfPresent: true},
+	results, err := c.Batch(ctx, []client.Op{
+		client.OpPut("user:a", []byte("Ada"), client.TTL(time.Hour)),
+		client.OpPut("user:b", []byte("Bob"), client.IfPresent()),
 	})
 	check(err)
 	fmt.Println(results[0].Outcome, results[1].Outcome)
@@ -186,11 +186,11 @@ func ExampleClient_Transact() {
 	ctx, c := context.Background(), connect()
 	defer c.Close()
 
-	reply, err := c.Transact(ctx, wire.TransactionRequest{
-		Compare: []wire.Comparison{{Key: []byte("name:ada"), Absent: true}},
-		Then: []wire.BatchOperation{
-			{Op: "put", Key: []byte("name:ada"), Value: []byte("user:2")},
-			{Op: "put", Key: []byte("user:2"), Value: []byte("Ada")},
+	reply, err := c.Transact(ctx, client.Transaction{
+		If: []client.Comparison{client.KeyAbsent("name:ada")},
+		Then: []client.Op{
+			client.OpPut("name:ada", []byte("user:2")),
+			client.OpPut("user:2", []byte("Ada")),
 		},
 	})
 	fmt.Println(reply.Succeeded, err)

@@ -68,7 +68,7 @@ func firstError[T any](all func(func(T, error) bool)) error {
 }
 
 func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
-	change := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: []byte("k")}}}
+	change := Transaction{Then: []Op{OpPut("k", nil)}}
 	for name, test := range map[string]struct {
 		isRepeatable bool
 		call         func(context.Context, *Client) error
@@ -180,7 +180,7 @@ func TestBegunBackupIsNotLeft(t *testing.T) {
 // the body. Seed 26546 sent all its batches to such a node.
 func TestNextCallAvoidsAnEndpointThatFailed(t *testing.T) {
 	batch := func(ctx context.Context, c *Client) error {
-		return errorOf(c.Batch(ctx, []wire.BatchOperation{{Op: "put", Key: []byte("k")}}))
+		return errorOf(c.Batch(ctx, []Op{OpPut("k", nil)}))
 	}
 	backup := func(ctx context.Context, c *Client) error {
 		return c.Backup(ctx, func(r io.Reader) error { return errorOf(io.ReadAll(r)) })

@@ -21,16 +21,8 @@ import (
 func (c *Client) Increment(
 	ctx context.Context, key string, by int64, list ...Option,
 ) (sum int64, written Written, err error) {
-	const operation = "increment"
-	w := keyWrite{
-		operation: operation,
-		method:    http.MethodPost,
-		key:       key,
-		action:    "/increment",
-		query:     url.Values{"by": {strconv.FormatInt(by, 10)}},
-		by:        by,
-		needsBody: true,
-	}
+	w := incrementOf(key, by)
+	w.query = url.Values{"by": {strconv.FormatInt(by, 10)}}
 	o := c.optionsOf(list)
 	if o.min != nil {
 		w.query.Set("min", strconv.FormatInt(*o.min, 10))
@@ -47,7 +39,7 @@ func (c *Client) Increment(
 	}
 	if err != nil {
 		return 0, written, &Error{
-			Operation: operation,
+			Operation: w.operation,
 			Key:       key,
 			Outcome:   wire.Applied,
 			Status:    reply.status,
@@ -59,11 +51,22 @@ func (c *Client) Increment(
 	return sum, written, nil
 }
 
+func incrementOf(key string, by int64) keyWrite {
+	return keyWrite{
+		operation: "increment",
+		method:    http.MethodPost,
+		key:       key,
+		action:    "/increment",
+		by:        by,
+		needsBody: true,
+	}
+}
+
 // SetExpiry makes a key expire after ttl from now on, or never if ttl is 0. The value stays, and
 // the key gets a new revision. An absent key gives ErrNotFound. Options: IfRevision, IfPresent,
 // IdempotencyKey.
 func (c *Client) SetExpiry(ctx context.Context, key string, ttl time.Duration, list ...Option) (Written, error) {
-	return c.setExpiry(ctx, key, func(o *options) { o.hasTTL, o.ttl = ttl != 0, ttl }, list)
+	return c.setExpiry(ctx, key, ttlOrNever(ttl), list)
 }
 
 // SetDeadline is like SetExpiry, but makes the key expire at a wall-clock time; see ExpiresAt.
@@ -72,13 +75,11 @@ func (c *Client) SetDeadline(ctx context.Context, key string, deadline time.Time
 }
 
 func (c *Client) setExpiry(ctx context.Context, key string, expiry Option, list []Option) (Written, error) {
-	w := keyWrite{operation: "expiry", method: http.MethodPost, key: key, action: "/expiry"}
 	o := c.optionsOf(list)
-	if o.hasTTL || o.hasDeadline {
-		return Written{}, refuse(w.operation, key, wire.CodeInvalidRequest,
-			"the expiry is an argument of this call: leave out TTL and ExpiresAt")
+	w, refused := expiryOf(key, expiry, &o)
+	if refused != nil {
+		return Written{}, refused
 	}
-	expiry(&o)
 	if !o.hasTTL && !o.hasDeadline {
 		w.query = url.Values{"ttl": {"none"}}
 	}
@@ -87,4 +88,20 @@ func (c *Client) setExpiry(ctx context.Context, key string, expiry Option, list 
 		return Written{}, failure
 	}
 	return written, nil
+}
+
+// ttlOrNever is like TTL, but 0 means that the key does not expire.
+func ttlOrNever(ttl time.Duration) Option {
+	return func(o *options) { o.hasTTL, o.ttl = ttl != 0, ttl }
+}
+
+// expiryOf returns the write that changes the expiry of a key, and adds the new expiry to o.
+func expiryOf(key string, expiry Option, o *options) (keyWrite, *Error) {
+	w := keyWrite{operation: "expiry", method: http.MethodPost, key: key, action: "/expiry"}
+	if o.hasTTL || o.hasDeadline {
+		return w, refuse(w.operation, key, wire.CodeInvalidRequest,
+			"the expiry is an argument of this call: leave out TTL and ExpiresAt")
+	}
+	expiry(o)
+	return w, nil
 }

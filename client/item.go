@@ -41,7 +41,7 @@ func (i Item) String() string {
 func (i Item) MarshalJSON() ([]byte, error) {
 	entry := wire.Entry{Key: []byte(i.Key), Value: i.Value, Revision: i.Revision, ExpiresAt: i.ExpiresAt}
 	if i.ExpiresAt.IsZero() {
-		entry.TTL = uint64((i.ExpiresIn + time.Millisecond - 1).Milliseconds())
+		entry.TTL = milliseconds(i.ExpiresIn)
 	}
 	if i.IsPrefix {
 		entry.Kind = wire.CommonPrefix

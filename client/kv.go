@@ -154,7 +154,9 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 		needsBody: w.needsBody,
 		header:    o.conditionHeader(),
 	}
-	r.line = w.line(o)
+	if w.fitsAutoBatch(o) {
+		r.line = w.line(o)
+	}
 	reply, failure := c.doWrite(ctx, r, o)
 	if failure != nil {
 		return nil, Written{}, failure
@@ -169,32 +171,36 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	}, nil
 }
 
-// line returns the write as a line of a batch. The line's Op is empty if the write cannot be
-// batched.
+func (w keyWrite) fitsAutoBatch(o options) bool {
+	return len(w.value) <= wire.MaxAutoBatchValueBytes && o.ttl%time.Millisecond == 0 && w.action != "/expiry"
+}
+
+// line returns the write as a line of a batch.
 func (w keyWrite) line(o options) wire.BatchOperation {
 	line := wire.BatchOperation{
-		Key:       []byte(w.key),
-		Value:     w.value,
-		By:        w.by,
-		Min:       o.min,
-		Max:       o.max,
-		TTL:       uint64(o.ttl.Milliseconds()),
-		ExpiresAt: o.deadline,
-		IfAbsent:  o.condition == ifAbsent,
-		IfPresent: o.condition == ifPresent,
+		Key:             []byte(w.key),
+		Value:           w.value,
+		By:              w.by,
+		Min:             o.min,
+		Max:             o.max,
+		TTLMilliseconds: milliseconds(o.ttl),
+		ExpiresAt:       o.deadline,
+		IfAbsent:        o.condition == ifAbsent,
+		IfPresent:       o.condition == ifPresent,
 	}
 	if o.condition == ifRevision {
 		revision := o.revision
 		line.IfRevision = &revision
 	}
 	switch {
-	case len(w.value) > wire.MaxAutoBatchValueBytes, o.ttl%time.Millisecond != 0:
 	case w.method == http.MethodPut:
 		line.Op = "put"
 	case w.method == http.MethodDelete:
 		line.Op = "delete"
 	case w.action == "/increment":
 		line.Op = "increment"
+	case w.action == "/expiry":
+		line.Op = "expiry"
 	}
 	return line
 }

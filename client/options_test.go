@@ -13,8 +13,8 @@ func onlyError[T any](_ T, err error) error { return err }
 
 func TestOptionsThatWouldBeIgnoredAreRefused(t *testing.T) {
 	c, s := serve(t, nil, done(200))
-	ctx, puts := testContext(t), []wire.BatchOperation{{Op: "put", Key: []byte("k")}}
-	transaction := wire.TransactionRequest{Then: puts}
+	ctx, puts := testContext(t), []Op{OpPut("k", nil)}
+	transaction := Transaction{Then: puts}
 	watch := func(o WatchOptions) (err error) {
 		for _, err = range c.Watch(ctx, o) {
 			break

@@ -112,7 +112,7 @@ func TestTransportNeverReplays(t *testing.T) {
 			return err
 		},
 		"batch": func(ctx context.Context, c *Client) error {
-			_, err := c.Batch(ctx, []wire.BatchOperation{{Op: "put", Key: []byte("k")}})
+			_, err := c.Batch(ctx, []Op{OpPut("k", nil)})
 			return err
 		},
 		"transfer": func(ctx context.Context, c *Client) error {

@@ -153,8 +153,11 @@ func TestListQueriesAndBreak(t *testing.T) {
 	}
 }
 
-func putOf(key, idempotencyKey string) wire.BatchOperation {
-	return wire.BatchOperation{Op: "put", Key: []byte(key), Value: []byte("v"), IdempotencyKey: idempotencyKey}
+func putOf(key, idempotencyKey string) Op {
+	if idempotencyKey == "" {
+		return OpPut(key, []byte("v"))
+	}
+	return OpPut(key, []byte("v"), IdempotencyKey(idempotencyKey))
 }
 
 func result(i int, outcome wire.Outcome, code wire.Code) wire.BatchResult {
@@ -168,10 +171,10 @@ func result(i int, outcome wire.Outcome, code wire.Code) wire.BatchResult {
 
 // TestBatchOutcomes: each row has the operations, the replies to the attempts, and the outcomes.
 func TestBatchOutcomes(t *testing.T) {
-	keyed := []wire.BatchOperation{putOf("a", "1"), putOf("b", "2"), {Op: "get", Key: []byte("c")}}
-	plain := []wire.BatchOperation{putOf("a", ""), putOf("b", "2"), {Op: "get", Key: []byte("c")}}
-	twice := []wire.BatchOperation{putOf("a", "1"), putOf("a", "2"), {Op: "get", Key: []byte("c")}}
-	reads := slices.Repeat([]wire.BatchOperation{{Op: "get", Key: []byte("c")}}, 3)
+	keyed := []Op{putOf("a", "1"), putOf("b", "2"), OpGet("c")}
+	plain := []Op{putOf("a", ""), putOf("b", "2"), OpGet("c")}
+	twice := []Op{putOf("a", "1"), putOf("a", "2"), OpGet("c")}
+	reads := slices.Repeat([]Op{OpGet("c")}, 3)
 	all := lines(false, result(0, wire.Applied, ""), result(1, wire.Applied, ""),
 		result(2, wire.Applied, ""), end(3, ""))
 	cutAfter := func(r ...any) http.HandlerFunc { return lines(true, r...) }
@@ -181,7 +184,7 @@ func TestBatchOutcomes(t *testing.T) {
 	}
 	const a, n, u = wire.Applied, wire.NotApplied, wire.Unknown
 	tests := map[string]struct {
-		operations []wire.BatchOperation
+		operations []Op
 		steps      []http.HandlerFunc
 		outcomes   []wire.Outcome
 		requests   int
@@ -261,12 +264,12 @@ func TestBatchOutcomes(t *testing.T) {
 
 func TestTooLargeBatchIsRefused(t *testing.T) {
 	c, s := serve(t, nil, hangUp)
-	_, err := c.Batch(testContext(t), make([]wire.BatchOperation, wire.MaxBatchOperations+1))
+	_, err := c.Batch(testContext(t), slices.Repeat([]Op{OpGet("k")}, wire.MaxBatchOperations+1))
 	if !errors.Is(err, ErrTooLarge) {
 		t.Error(err)
 	}
-	big := wire.BatchOperation{Op: "put", Key: []byte("k"), Value: []byte(strings.Repeat("v", wire.MaxBatchBytes))}
-	if _, err := c.Batch(testContext(t), []wire.BatchOperation{big}); !errors.Is(err, ErrNotApplied) {
+	big := OpPut("k", []byte(strings.Repeat("v", wire.MaxBatchBytes)))
+	if _, err := c.Batch(testContext(t), []Op{big}); !errors.Is(err, ErrNotApplied) {
 		t.Error(err)
 	}
 	if n := len(s.requests()); n != 0 {

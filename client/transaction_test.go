@@ -12,15 +12,15 @@ import (
 // TestTransactionAfterLostReply: reads are sent again as they are, so that their results are there.
 // Writes are sent again only with an idempotency key.
 func TestTransactionAfterLostReply(t *testing.T) {
-	get, put := wire.BatchOperation{Op: "get", Key: []byte("a")}, wire.BatchOperation{Op: "put", Key: []byte("a")}
+	get, put := OpGet("a"), OpPut("a", nil)
 	for name, test := range map[string]struct {
-		request wire.TransactionRequest
+		request Transaction
 		hasID   bool
 	}{
-		"reads":  {wire.TransactionRequest{Then: []wire.BatchOperation{get}}, false},
-		"writes": {wire.TransactionRequest{Then: []wire.BatchOperation{put}}, true},
+		"reads":  {Transaction{Then: []Op{get}}, false},
+		"writes": {Transaction{Then: []Op{put}}, true},
 		"writes in else": {
-			wire.TransactionRequest{Then: []wire.BatchOperation{get}, Else: []wire.BatchOperation{put}}, true,
+			Transaction{Then: []Op{get}, Else: []Op{put}}, true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -42,8 +42,8 @@ func TestTransactionAfterLostReply(t *testing.T) {
 // the first attempt may still be executed.
 func TestTransactionRefusedAfterLostReply(t *testing.T) {
 	c, _ := serve(t, nil, hangUp, problem(wire.CodeNotANumber))
-	_, err := c.Transact(testContext(t), wire.TransactionRequest{
-		Then: []wire.BatchOperation{{Op: "increment", Key: []byte("a"), By: 1}},
+	_, err := c.Transact(testContext(t), Transaction{
+		Then: []Op{OpIncrement("a", 1)},
 	}, IdempotencyKey("k"))
 	if !errors.Is(err, ErrUnknownOutcome) {
 		t.Errorf("%v, want an unknown outcome", err)

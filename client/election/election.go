@@ -53,7 +53,7 @@ func (l *Leadership) Token() uint64 { return l.lock.Token() }
 
 // Condition returns a comparison for transactions that holds as long as this process is the leader;
 // see lock.Lock.Condition.
-func (l *Leadership) Condition() wire.Comparison { return l.lock.Condition() }
+func (l *Leadership) Condition() client.Comparison { return l.lock.Condition() }
 
 // Lost returns a channel that is closed when another process may soon become the leader. Resign
 // and client.Client.Close also close it. Call Lost for each check; see lock.Lock.Lost.

@@ -108,11 +108,11 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	if owned == nil && len(l.keys) == MaxKeys {
 		return ErrFull
 	}
-	left, err := l.millisecondsLeft(ctx)
+	left, err := l.timeLeft(ctx)
 	if err != nil {
 		return err
 	}
-	revision, err := l.write(ctx, wire.BatchOperation{Op: "put", Key: []byte(key), Value: value, TTL: left})
+	revision, err := l.write(ctx, client.OpPut(key, value, client.TTL(left)))
 	if err != nil {
 		return err // if this write did change a key of the lease, the next KeepAlive reports the key as lost
 	}
@@ -120,8 +120,7 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 		// The value was stored, but the reply with its revision was lost. To learn a revision, set
 		// the key's expiry again on condition that the value is unchanged. This does not affect
 		// other clients.
-		revision, err = l.write(ctx, wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: left},
-			wire.Comparison{Key: []byte(key), HasValue: true, Value: value})
+		revision, err = l.write(ctx, client.OpSetExpiry(key, left), client.ValueIs(key, value))
 		if err != nil {
 			delete(l.keys, key)
 			// do not wrap err: it may say "not applied", although the value was stored
@@ -136,14 +135,14 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	return nil
 }
 
-// millisecondsLeft asks the cluster for the lease's remaining time to live. The client cannot
+// timeLeft asks the cluster for the lease's remaining time to live. The client cannot
 // compute that time itself, because a shard's clock stops while the shard has no leader.
-func (l *Lease) millisecondsLeft(ctx context.Context) (uint64, error) {
+func (l *Lease) timeLeft(ctx context.Context) (time.Duration, error) {
 	item, err := l.client.Get(ctx, l.key(), client.Consistency(wire.Linearizable))
 	if errors.Is(err, client.ErrNotFound) {
 		return 0, ErrEnded
 	}
-	return uint64(max(item.ExpiresIn, wire.MinTTL).Milliseconds()), err
+	return max(item.ExpiresIn, wire.MinTTL), err
 }
 
 // KeepAlive resets the time to live of the lease and its keys to the full ttl. Call it every ttl/3.
@@ -184,13 +183,13 @@ func (l *Lease) End(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		conditions := []wire.Comparison{l.exists()}
-		deletes := []wire.BatchOperation{{Op: "delete", Key: []byte(l.key())}}
+		conditions := []client.Comparison{l.exists()}
+		deletes := []client.Op{client.OpDelete(l.key())}
 		for key, owned := range l.keys {
-			conditions = append(conditions, wire.Comparison{Key: []byte(key), Revision: owned.revision})
-			deletes = append(deletes, wire.BatchOperation{Op: "delete", Key: []byte(key)})
+			conditions = append(conditions, client.RevisionIs(key, owned.revision))
+			deletes = append(deletes, client.OpDelete(key))
 		}
-		reply, err := l.transact(ctx, conditions, deletes)
+		reply, err := l.client.Transact(ctx, client.Transaction{If: conditions, Then: deletes})
 		if err != nil || reply.Succeeded {
 			return err
 		}
@@ -203,31 +202,17 @@ func (l *Lease) End(ctx context.Context) error {
 }
 
 // exists is the condition that the lease has not ended.
-func (l *Lease) exists() wire.Comparison {
-	return wire.Comparison{Key: []byte(l.key()), Present: true}
-}
+func (l *Lease) exists() client.Comparison { return client.KeyPresent(l.key()) }
 
 // write executes an operation if the lease exists and the conditions hold. Otherwise it returns
 // ErrEnded. It returns the key's new revision, or 0 if the reply with the revision was lost.
-func (l *Lease) write(
-	ctx context.Context, o wire.BatchOperation, conditions ...wire.Comparison,
-) (revision uint64, err error) {
-	reply, err := l.transact(ctx, append(conditions, l.exists()), []wire.BatchOperation{o})
+func (l *Lease) write(ctx context.Context, o client.Op, conditions ...client.Comparison) (revision uint64, err error) {
+	reply, err := l.client.Transact(ctx, client.Transaction{If: append(conditions, l.exists()), Then: []client.Op{o}})
 	switch {
 	case err != nil:
 		return 0, err
 	case !reply.Succeeded:
 		return 0, ErrEnded
-	case len(reply.Results) == 0: // the reply to an earlier attempt was lost
-		return 0, nil
 	}
 	return reply.Results[0].Revision, nil
 }
-
-func (l *Lease) transact(
-	ctx context.Context, conditions []wire.Comparison, operations []wire.BatchOperation,
-) (wire.TransactionReply, error) {
-	return l.client.Transact(ctx, wire.TransactionRequest{Compare: conditions, Then: operations})
-}
-
-func (l *Lease) milliseconds() uint64 { return uint64(l.ttl.Milliseconds()) }

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -47,20 +48,15 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	operations := make([]wire.BatchOperation, len(keys))
+	operations := make([]client.Op, len(keys))
 	for i, key := range keys {
 		owned := l.keys[key]
 		if !owned.unknown {
 			owned.lastRenewal = client.NextWriteID(owned.lastRenewal)
 			owned.unknown = true
 		}
-		operations[i] = wire.BatchOperation{
-			Op:         "expiry",
-			Key:        []byte(key),
-			TTL:        l.milliseconds(),
-			IfRevision: &owned.revision,
-			WriteID:    owned.lastRenewal,
-		}
+		operations[i] = client.OpSetExpiry(key, l.ttl,
+			client.IfRevision(owned.revision), client.WriteID(owned.lastRenewal))
 	}
 	results, err := l.client.Batch(ctx, operations, client.OnlyThisCall())
 	for i, result := range results {
@@ -68,26 +64,12 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 		switch {
 		case result.Outcome == wire.Applied:
 			l.keys[key].revision, l.keys[key].unknown = result.Revision, false
-		case result.Problem != nil && result.Problem.Code == wire.CodePreconditionFailed:
+		case errors.Is(result.Err, client.ErrPreconditionFailed):
 			delete(l.keys, key)
 			lost = append(lost, key)
 		case err == nil:
-			err = notRenewed(key, result)
+			err = result.Err
 		}
 	}
 	return lost, err
-}
-
-func notRenewed(key string, result wire.BatchResult) error {
-	e := &client.Error{
-		Operation: "renew",
-		Key:       key,
-		Outcome:   result.Outcome,
-		Status:    result.Status,
-		Problem:   result.Problem,
-	}
-	if result.Problem != nil {
-		e.Code, e.Detail = result.Problem.Code, result.Problem.Detail
-	}
-	return e
 }

@@ -149,8 +149,8 @@ func (l *Lock) Token() uint64 { return l.token }
 
 // Condition returns a comparison that holds as long as this process has the lock. Include it in a
 // transaction (client.Client.Transact) to prevent writes after the lock is lost.
-func (l *Lock) Condition() wire.Comparison {
-	return wire.Comparison{Key: []byte(l.key), HasValue: true, Value: []byte(l.value)}
+func (l *Lock) Condition() client.Comparison {
+	return client.ValueIs(l.key, []byte(l.value))
 }
 
 // Lost returns a channel that is closed when another process may soon get the lock. Unless the

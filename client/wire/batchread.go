@@ -32,8 +32,8 @@ func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 		*o.IfRevision = revision
 	}
 	if o.Op == "put" {
-		o.TTL = l.positive(`,"ttl_ms":`, uint64(MaxTTL/time.Millisecond))
-		if o.TTL == 0 {
+		o.TTLMilliseconds = l.positive(`,"ttl_ms":`, uint64(MaxTTL/time.Millisecond))
+		if o.TTLMilliseconds == 0 {
 			o.ExpiresAt = l.deadline()
 		}
 	}

@@ -77,17 +77,17 @@ func FuzzAppendLines(f *testing.F) {
 	f.Fuzz(func(t *testing.T, op string, key, value []byte, text string, n uint64, bits uint8) {
 		number := func(bit int) uint64 { return uint64(bits>>bit&1) * (n + uint64(bit)) }
 		o := BatchOperation{
-			Op:             op,
-			Key:            key,
-			Value:          value,
-			IfAbsent:       bits&1 > 0 && op != "restore",
-			IfPresent:      bits&2 > 0,
-			TTL:            number(3),
-			By:             -int64(number(6)),
-			IdempotencyKey: text,
-			WriteID:        WriteID{Writer: number(4), Number: number(4) / 2, Nonce: uint32(number(4))},
-			Revision:       number(5),
-			BaseRevision:   2 * number(5),
+			Op:              op,
+			Key:             key,
+			Value:           value,
+			IfAbsent:        bits&1 > 0 && op != "restore",
+			IfPresent:       bits&2 > 0,
+			TTLMilliseconds: number(3),
+			By:              -int64(number(6)),
+			IdempotencyKey:  text,
+			WriteID:         WriteID{Writer: number(4), Number: number(4) / 2, Nonce: uint32(number(4))},
+			Revision:        number(5),
+			BaseRevision:    2 * number(5),
 		}
 		if bits>>2&1 > 0 {
 			o.IfRevision = &n

@@ -24,7 +24,7 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	if o.IfRevision != nil {
 		line = strconv.AppendUint(append(line, `,"if_revision":`...), *o.IfRevision, 10)
 	}
-	line = appendUnlessZero(line, `,"ttl_ms":`, o.TTL)
+	line = appendUnlessZero(line, `,"ttl_ms":`, o.TTLMilliseconds)
 	line = appendDeadline(line, o.ExpiresAt)
 	if o.sendsBy() {
 		line = strconv.AppendInt(append(line, `,"by":`...), o.By, 10)

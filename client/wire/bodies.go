@@ -39,7 +39,7 @@ type End struct {
 }
 
 // BatchOperation is one line of POST /v1/batch. Op is put, get, delete, increment, expiry or
-// restore.
+// restore. The Go client takes a client.Op instead.
 type BatchOperation struct {
 	Op        string
 	Key       []byte
@@ -49,9 +49,9 @@ type BatchOperation struct {
 	// IfRevision, unless nil, is the revision that the key must have. Nodes refuse 0, which no key
 	// has, so the revision of a failed read cannot make a write unconditional.
 	IfRevision *uint64
-	// TTL is the key's time to live in ms; 0 means that the key does not expire. Gets and deletes
-	// take no TTL.
-	TTL uint64
+	// TTLMilliseconds is the key's time to live; 0 means that the key does not expire. Gets and
+	// deletes take no time to live.
+	TTLMilliseconds uint64
 	// ExpiresAt, unless zero, is a deadline in place of a TTL. See CheckDeadline.
 	ExpiresAt time.Time
 	By        int64 // the amount that an increment adds, which may be 0; in JSON, a missing "by" means 1

@@ -138,8 +138,8 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 		j.IdempotencyKey = &o.IdempotencyKey
 	}
 	j.IfRevision = o.IfRevision
-	if o.TTL != 0 {
-		j.TTL = &o.TTL
+	if o.TTLMilliseconds != 0 {
+		j.TTL = &o.TTLMilliseconds
 	}
 	j.ExpiresAt = deadlineField(o.ExpiresAt)
 	if o.sendsBy() {
@@ -204,7 +204,7 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 		}
 	}
 	if j.TTL != nil {
-		o.TTL = *j.TTL
+		o.TTLMilliseconds = *j.TTL
 	}
 	if o.ExpiresAt, err = parseDeadlineField(j.ExpiresAt); err != nil {
 		return err

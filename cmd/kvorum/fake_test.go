@@ -139,7 +139,7 @@ func (s *fakeStore) single(w http.ResponseWriter, r *http.Request, key string) {
 		operation.By, _ = strconv.ParseInt(r.URL.Query().Get("by"), 10, 64)
 	}
 	ttl, _ := time.ParseDuration(r.URL.Query().Get("ttl"))
-	operation.TTL = uint64(ttl.Milliseconds())
+	operation.TTLMilliseconds = uint64(ttl.Milliseconds())
 	if revision, err := strconv.ParseUint(strings.Trim(r.Header.Get("If-Match"), `"`), 10, 64); err == nil {
 		operation.IfRevision = &revision
 	}
@@ -240,7 +240,7 @@ func (s *fakeStore) execute(o wire.BatchOperation) (result wire.BatchResult) {
 	case !present:
 		result.Status = http.StatusCreated
 	}
-	if s.ttl[key] = time.Duration(o.TTL) * time.Millisecond; o.Op == "increment" {
+	if s.ttl[key] = time.Duration(o.TTLMilliseconds) * time.Millisecond; o.Op == "increment" {
 		number, _ := strconv.ParseInt(s.values[key], 10, 64)
 		o.Value = strconv.AppendInt(nil, number+o.By, 10)
 		result.Status, result.Value, result.HasValue = http.StatusOK, o.Value, true

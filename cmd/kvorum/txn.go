@@ -34,7 +34,7 @@ func (c *txnCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	var transaction wire.TransactionRequest
+	var transaction client.Transaction
 	if err := json.Unmarshal(text, &transaction); err != nil {
 		return cli.Usagef("the transaction is not understood: %v (see kvorum txn --help)", err)
 	}

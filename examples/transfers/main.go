@@ -10,11 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
@@ -27,9 +25,9 @@ func account(name string) string { return "account:" + name }
 
 // balances reads several accounts as they were at one moment.
 func balances(ctx context.Context, c *client.Client, names []string) ([]int64, error) {
-	var read wire.TransactionRequest
+	var read client.Transaction
 	for _, name := range names {
-		read.Then = append(read.Then, wire.BatchOperation{Op: "get", Key: []byte(account(name))})
+		read.Then = append(read.Then, client.OpGet(account(name)))
 	}
 	reply, err := c.Transact(ctx, read)
 	if err != nil {
@@ -37,10 +35,8 @@ func balances(ctx context.Context, c *client.Client, names []string) ([]int64, e
 	}
 	all := make([]int64, len(names))
 	for i, result := range reply.Results {
-		if result.Status == http.StatusNotFound {
-			continue // nobody has paid anything in
-		}
-		if all[i], err = strconv.ParseInt(string(result.Value), 10, 64); err != nil {
+		all[i], err = result.Sum()
+		if err != nil && !errors.Is(err, client.ErrNotFound) { // an account is absent until somebody pays in
 			return nil, err
 		}
 	}
@@ -51,11 +47,11 @@ func balances(ctx context.Context, c *client.Client, names []string) ([]int64, e
 // processes may do so at the same time: no account ever has less than 0, and nobody sees the money
 // in both accounts or in none.
 func move(ctx context.Context, c *client.Client, from, to string, amount int64) error {
-	reply, err := c.Transact(ctx, wire.TransactionRequest{
-		Compare: []wire.Comparison{{Key: []byte(account(from)), Greater: new(amount - 1)}},
-		Then: []wire.BatchOperation{
-			{Op: "increment", Key: []byte(account(from)), By: -amount},
-			{Op: "increment", Key: []byte(account(to)), By: amount},
+	reply, err := c.Transact(ctx, client.Transaction{
+		If: []client.Comparison{client.NumberAbove(account(from), amount-1)},
+		Then: []client.Op{
+			client.OpIncrement(account(from), -amount),
+			client.OpIncrement(account(to), amount),
 		},
 	})
 	if err == nil && !reply.Succeeded {

@@ -5,13 +5,13 @@ package bulk
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 )
 
@@ -50,12 +50,28 @@ func TooMuch(err error) bool {
 	return errors.As(err, &e) && e.Status == http.StatusRequestEntityTooLarge
 }
 
+// FailureOf returns why an operation of a batch was not applied. Its Status is 0 if the operation
+// was applied or got no answer.
+func FailureOf(r client.Result) *client.Error {
+	if failure, ok := errors.AsType[*client.Error](r.Err); ok {
+		return failure
+	}
+	return &client.Error{Outcome: r.Outcome}
+}
+
 // DetailOf describes why an operation of a batch was not applied.
-func DetailOf(r wire.BatchResult) string {
-	if r.Problem == nil {
+func DetailOf(r client.Result) string {
+	failure := FailureOf(r)
+	if failure.Status == 0 {
 		return "no answer"
 	}
-	return strconv.Itoa(r.Status) + " " + string(r.Problem.Code) + ": " + r.Problem.Detail
+	return strconv.Itoa(failure.Status) + " " + string(failure.Code) + ": " + failure.Detail
+}
+
+// TTLOf converts the ttl_ms of a line in a file. A number that is too large stays too large instead
+// of overflowing.
+func TTLOf(milliseconds uint64) time.Duration {
+	return time.Duration(min(milliseconds, uint64(math.MaxInt64/time.Millisecond))) * time.Millisecond
 }
 
 // BackOff waits before a batch is sent again, or until ctx ends. The wait is random, and its mean

@@ -12,7 +12,7 @@ import (
 // TestRevisionOfAFailedReadWritesNothing reads an absent key, lets another writer create the key,
 // and then uses the revision of the read as a condition.
 func TestRevisionOfAFailedReadWritesNothing(t *testing.T) {
-	c, ctx, key := kvorumtest.Start(t), t.Context(), []byte("k")
+	c, ctx := kvorumtest.Start(t), t.Context()
 	item, err := c.Get(ctx, "k")
 	if !errors.Is(err, client.ErrNotFound) {
 		t.Fatal(err)
@@ -24,16 +24,16 @@ func TestRevisionOfAFailedReadWritesNothing(t *testing.T) {
 	if _, err := c.CompareAndSet(ctx, "k", []byte("mine"), item.Revision); err == nil {
 		t.Error("a compare-and-set was accepted")
 	}
-	conditional := []wire.BatchOperation{{Op: "put", Key: key, Value: []byte("mine"), IfRevision: &item.Revision}}
+	conditional := []client.Op{client.OpPut("k", []byte("mine"), client.IfRevision(item.Revision))}
 	if results, err := c.Batch(ctx, conditional); err == nil && results[0].Outcome != wire.NotApplied {
 		t.Errorf("a batch was accepted: %+v", results)
 	}
-	if _, err := c.Transact(ctx, wire.TransactionRequest{Then: conditional}); err == nil {
+	if _, err := c.Transact(ctx, client.Transaction{Then: conditional}); err == nil {
 		t.Error("a transaction with a conditional operation was accepted")
 	}
-	compare := []wire.Comparison{{Key: key, Revision: item.Revision}}
-	deletion := []wire.BatchOperation{{Op: "delete", Key: key}}
-	if _, err := c.Transact(ctx, wire.TransactionRequest{Compare: compare, Then: deletion}); err == nil {
+	compare := []client.Comparison{client.RevisionIs("k", item.Revision)}
+	deletion := []client.Op{client.OpDelete("k")}
+	if _, err := c.Transact(ctx, client.Transaction{If: compare, Then: deletion}); err == nil {
 		t.Error("a transaction with a comparison was accepted")
 	}
 	if item, err := c.Get(ctx, "k"); string(item.Value) != "theirs" {

@@ -97,13 +97,10 @@ func (c *cluster) expect(t *testing.T, key, want string) {
 // fill stores the keys PREFIX00000a, PREFIX00001b and so on, which are in 26 slots.
 func (c *cluster) fill(t *testing.T, prefix string, keys, valueBytes int) {
 	t.Helper()
-	var puts []wire.BatchOperation
+	var puts []client.Op
 	for i := range keys {
-		puts = append(puts, wire.BatchOperation{
-			Op:    "put",
-			Key:   fmt.Appendf(nil, "%s%05d%c", prefix, i, 'a'+i%26),
-			Value: []byte(strings.Repeat("x", valueBytes)),
-		})
+		puts = append(puts, client.OpPut(fmt.Sprintf("%s%05d%c", prefix, i, 'a'+i%26),
+			[]byte(strings.Repeat("x", valueBytes))))
 	}
 	_, err := c.kv.Batch(t.Context(), puts)
 	check(t, err)

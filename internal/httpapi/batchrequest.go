@@ -99,8 +99,14 @@ func badLine(err error) error {
 }
 
 func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
-	req := kv.Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, ExpiresAt: op.ExpiresAt, Step: op.By,
-		Retry: kv.Retry{WriteID: op.WriteID, IdempotencyKey: op.IdempotencyKey}, Consistency: wire.Linearizable}
+	req := kv.Request{
+		Key:         op.Key,
+		TTL:         time.Duration(op.TTLMilliseconds) * time.Millisecond,
+		ExpiresAt:   op.ExpiresAt,
+		Step:        op.By,
+		Retry:       kv.Retry{WriteID: op.WriteID, IdempotencyKey: op.IdempotencyKey},
+		Consistency: wire.Linearizable,
+	}
 	switch op.Op {
 	case "get":
 		req.Operation = kv.Get

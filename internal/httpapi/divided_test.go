@@ -22,16 +22,19 @@ const profiles = 200
 func profileKey(n int) string { return fmt.Sprintf("user:%d:profile", n) }
 
 // putProfiles writes all keys with one writer, and with the numbers of this round.
-func putProfiles(round int) (batch []wire.BatchOperation) {
+func putProfiles(round int) (batch []client.Op) {
 	for n := range profiles {
-		batch = append(batch, wire.BatchOperation{
-			Op:      "put",
-			Key:     []byte(profileKey(n)),
-			Value:   fmt.Append(nil, round),
-			WriteID: wire.WriteID{Writer: 1, Number: uint64(round*profiles + n + 1)},
-		})
+		batch = append(batch, client.OpPut(profileKey(n), fmt.Append(nil, round),
+			client.WriteID(wire.WriteID{Writer: 1, Number: uint64(round*profiles + n + 1)})))
 	}
 	return batch
+}
+
+func storeFirstProfiles(t *testing.T, kv *client.Client) {
+	t.Helper()
+	if err := storeLikeImport(t.Context(), kv, putProfiles(0)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // splitBy splits a shard, and waits until that is finished.
@@ -51,15 +54,15 @@ func splitBy(t *testing.T, admin *client.Client, shard wire.Shard, by wire.Split
 }
 
 // storeLikeImport sends a batch until each write is known to be executed.
-func storeLikeImport(ctx context.Context, writer *client.Client, left []wire.BatchOperation) error {
+func storeLikeImport(ctx context.Context, writer *client.Client, left []client.Op) error {
 	for ; len(left) > 0; time.Sleep(time.Millisecond) {
 		results, err := writer.Batch(ctx, left)
 		if err != nil {
 			return err
 		}
-		var again []wire.BatchOperation
+		var again []client.Op
 		for i, r := range results {
-			if r.Outcome != wire.Applied && r.Problem.Code != wire.CodeWriteIDPassed {
+			if failure, ok := errors.AsType[*client.Error](r.Err); ok && failure.Code != wire.CodeWriteIDPassed {
 				again = append(again, left[i])
 			}
 		}
@@ -80,7 +83,7 @@ func TestKeysThatEndAlikeAreSpreadWhileClientsWrite(t *testing.T) {
 			header: map[string]string{wire.HeaderIdempotencyKey: "once"},
 		}
 		first := c.do(t, once)
-		c.batch(t, c.front(), putProfiles(0))
+		storeFirstProfiles(t, admin)
 		changes := watch(t, admin, client.WatchOptions{Prefix: "user:", FromNow: true})
 		changes.want("ready")
 		var writing sync.WaitGroup
@@ -152,7 +155,7 @@ func TestSplitByLoadSeparatesBusyKeys(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 1, 3)
 		admin := connectInMemory(t, c.front())
-		c.batch(t, c.front(), putProfiles(0))
+		storeFirstProfiles(t, admin)
 		ctx, cancel := context.WithCancel(t.Context())
 		var clients sync.WaitGroup
 		defer clients.Wait()
@@ -187,8 +190,9 @@ func TestSplitByLoadSeparatesBusyKeys(t *testing.T) {
 func TestOldOwnerOfADividedSlotExecutesItsPartOfASequence(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 1, 1)
-		c.batch(t, c.front(), putProfiles(0))
-		splitBy(t, connectInMemory(t, c.front()), 0, wire.BySize)
+		admin := connectInMemory(t, c.front())
+		storeFirstProfiles(t, admin)
+		splitBy(t, admin, 0, wire.BySize)
 		var requests []*kv.Request
 		for n := range profiles {
 			requests = append(requests, &kv.Request{

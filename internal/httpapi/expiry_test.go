@@ -186,17 +186,17 @@ func TestBatchLinesExpireAndIncrement(t *testing.T) {
 	for _, base := range c.basesOf(t, 1) {
 		c.do(t, request{method: "DELETE", base: base, path: keyPath(string(key))})
 		results := c.batch(t, base, []wire.BatchOperation{
-			{Op: "increment", Key: key, By: 3, TTL: 3_600_000},
+			{Op: "increment", Key: key, By: 3, TTLMilliseconds: 3_600_000},
 			{
-				Op:             "increment",
-				Key:            key,
-				By:             -5,
-				TTL:            7_200_000,
-				IdempotencyKey: wire.HeaderIdempotencyKey + base[len(base)-5:],
+				Op:              "increment",
+				Key:             key,
+				By:              -5,
+				TTLMilliseconds: 7_200_000,
+				IdempotencyKey:  wire.HeaderIdempotencyKey + base[len(base)-5:],
 			},
-			{Op: "expiry", Key: key, IfPresent: true, TTL: 60_000_000},
+			{Op: "expiry", Key: key, IfPresent: true, TTLMilliseconds: 60_000_000},
 			{Op: "get", Key: key},
-			{Op: "put", Key: key, Value: []byte("no number"), TTL: 3_600_000},
+			{Op: "put", Key: key, Value: []byte("no number"), TTLMilliseconds: 3_600_000},
 			{Op: "increment", Key: key, By: 1},
 		})
 		for i, want := range []string{"3", "-2", "", "-2", "", ""} {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/store"
@@ -67,10 +66,10 @@ func startWithEvents(b *testing.B, config node.Config) string {
 	config.Tuning, config.MemoryQuota = longTimeouts(), 2<<30
 	base := "http://" + testcluster.New(b, testcluster.Options{Nodes: 3, Config: config}).Nodes[0].APIAddress()
 	loader := testcluster.Connect(b, client.Config{Endpoints: []string{base}, Timeout: time.Minute})
-	puts, value := make([]wire.BatchOperation, 1000), bytes.Repeat([]byte("v"), 16)
+	puts, value := make([]client.Op, 1000), bytes.Repeat([]byte("v"), 16)
 	for first := 0; first < benchmarkKeys; first += len(puts) {
 		for i := range puts {
-			puts[i] = wire.BatchOperation{Op: "put", Key: []byte(eventKey(first + i)), Value: value}
+			puts[i] = client.OpPut(eventKey(first+i), value)
 		}
 		if _, err := loader.Batch(b.Context(), puts); err != nil { // the count shows refused puts
 			b.Fatal(err)

@@ -85,15 +85,17 @@ func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 			defer kv.Close()
 			check := func(want wire.Outcome, key string, options ...client.Option) {
 				t.Helper()
-				results, _ := kv.Batch(t.Context(), []wire.BatchOperation{
-					{Op: "delete", Key: []byte("b"), IdempotencyKey: key},
-				}, options...)
+				deletion := client.OpDelete("b")
+				if key != "" {
+					deletion = client.OpDelete("b", client.IdempotencyKey(key))
+				}
+				results, _ := kv.Batch(t.Context(), []client.Op{deletion}, options...)
 				if key != "" {
 					options = append(options, client.IdempotencyKey(key))
 				}
 				_, put := kv.Put(t.Context(), "b", nil, options...)
-				_, txn := kv.Transact(t.Context(), wire.TransactionRequest{
-					Then: []wire.BatchOperation{{Op: "delete", Key: []byte("b")}},
+				_, txn := kv.Transact(t.Context(), client.Transaction{
+					Then: []client.Op{client.OpDelete("b")},
 				}, options...)
 				if client.OutcomeOf(put) != want || client.OutcomeOf(txn) != want || results[0].Outcome != want ||
 					errors.Is(put, client.ErrStorageFull) != (endpoint == base) {

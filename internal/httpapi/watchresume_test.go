@@ -97,9 +97,14 @@ func TestWatchGoesOnAfterEachEventOfARestore(t *testing.T) {
 			t.Fatalf("%d %s", r.status, r.body)
 		}
 		restore := func(key string, ttl uint64) {
-			c.batch(t, c.front(), []wire.BatchOperation{
-				{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100, TTL: ttl},
-			})
+			c.batch(t, c.front(), []wire.BatchOperation{{
+				Op:              "restore",
+				Key:             []byte(key),
+				Value:           []byte("x"),
+				Revision:        7,
+				BaseRevision:    100,
+				TTLMilliseconds: ttl,
+			}})
 		}
 		kv := connectInMemory(t, c.front())
 		live := watch(t, kv, client.WatchOptions{Prefix: "w"})

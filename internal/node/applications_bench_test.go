@@ -117,20 +117,15 @@ func storeUntil(b *testing.B, d *Dev, keys int, expiry time.Time) {
 		b.Fatal(err)
 	}
 	defer kv.Close()
-	batch := make([]wire.BatchOperation, 10_000)
+	batch := make([]client.Op, 10_000)
 	for first := 0; first < keys; first += len(batch) {
-		ttl := uint64(max(1, time.Until(expiry).Milliseconds()))
+		ttl := max(time.Millisecond, time.Until(expiry))
 		for i := range batch {
-			batch[i] = wire.BatchOperation{
-				Op:    "put",
-				Key:   fmt.Append(nil, "session:", first+i),
-				Value: []byte("v"),
-				TTL:   ttl,
-			}
+			batch[i] = client.OpPut(fmt.Sprint("session:", first+i), []byte("v"), client.TTL(ttl))
 		}
 		results, err := kv.Batch(b.Context(), batch)
 		if err != nil ||
-			slices.ContainsFunc(results, func(r wire.BatchResult) bool { return r.Outcome != wire.Applied }) {
+			slices.ContainsFunc(results, func(r client.Result) bool { return r.Outcome != wire.Applied }) {
 			b.Fatal("not all keys were stored:", err)
 		}
 	}

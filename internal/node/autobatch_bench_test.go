@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/controller"
 )
 
@@ -50,14 +49,14 @@ func BenchmarkSharedClient(b *testing.B) {
 		return kv
 	}
 	batch := func(kv *client.Client, first, size int) error {
-		operations := make([]wire.BatchOperation, size)
+		operations := make([]client.Op, size)
 		for i := range operations {
-			operations[i] = wire.BatchOperation{Op: "put", Key: []byte(key(first + i)), Value: value}
+			operations[i] = client.OpPut(key(first+i), value)
 		}
 		results, err := kv.Batch(ctx, operations)
 		for i := range results {
-			if p := results[i].Problem; p != nil {
-				return wire.Errorf(p.Code, "%s", p.Detail)
+			if results[i].Err != nil {
+				return results[i].Err
 			}
 		}
 		return err

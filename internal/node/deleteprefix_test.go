@@ -51,9 +51,9 @@ func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
 
 // storeAndDelete stores more keys than one log entry removes, deletes them, and looks what is left.
 func storeAndDelete(ctx context.Context, kv *client.Client) error {
-	operations := make([]wire.BatchOperation, 5000)
+	operations := make([]client.Op, 5000)
 	for i := range operations {
-		operations[i] = wire.BatchOperation{Op: "put", Key: fmt.Appendf(nil, "gone/%d%c", i, i)}
+		operations[i] = client.OpPut(fmt.Sprintf("gone/%d%c", i, i), nil)
 	}
 	results, err := kv.Batch(ctx, operations)
 	if err != nil {
@@ -61,7 +61,7 @@ func storeAndDelete(ctx context.Context, kv *client.Client) error {
 	}
 	for _, r := range results {
 		if r.Outcome != wire.Applied {
-			return fmt.Errorf("a put: %s", r.Problem.Detail)
+			return r.Err
 		}
 	}
 	first := uint64(len(operations)) // keys that the first request deleted

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/node"
 	"net/http"
 	"slices"
@@ -130,13 +131,9 @@ func testStatusWarnsWhileMostKeysEndAlike(t *testing.T) {
 		{"c%d", "shard 0 has 83 % of all keys"},
 		{"d%d", ""},
 	} {
-		var batch []wire.BatchOperation
+		var batch []client.Op
 		for i := range 600 {
-			batch = append(batch, wire.BatchOperation{
-				Op:    "put",
-				Key:   fmt.Appendf(nil, step.format, i),
-				Value: []byte("v"),
-			})
+			batch = append(batch, client.OpPut(fmt.Sprintf(step.format, i), []byte("v")))
 		}
 		if _, err := c.client.Batch(t.Context(), batch); err != nil {
 			t.Fatal(err)

@@ -107,10 +107,10 @@ func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
 		var writing sync.WaitGroup
 		t.Cleanup(writing.Wait)
 		for i := range 3 {
-			both := wire.TransactionRequest{
-				Then: []wire.BatchOperation{
-					{Op: "put", Key: fmt.Append(nil, i, "a")},
-					{Op: "put", Key: fmt.Append(nil, i, "b")},
+			both := client.Transaction{
+				Then: []client.Op{
+					client.OpPut(fmt.Sprint(i, "a"), nil),
+					client.OpPut(fmt.Sprint(i, "b"), nil),
 				},
 			}
 			writing.Go(func() {

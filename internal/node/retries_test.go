@@ -112,19 +112,19 @@ func TestDefaultMemoryHoldsTheWritersOfManyProcesses(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newCluster(t, inMemory(1, node.Config{ShardCount: 3, IdempotencyBytes: node.MaxIdempotencyBytes}))
 		const processes = 100_000
-		var last wire.BatchResult
+		var last client.Result
 		for range processes / wire.MaxBatchOperations {
-			operations := make([]wire.BatchOperation, wire.MaxBatchOperations)
+			operations := make([]client.Op, wire.MaxBatchOperations)
 			for i := range operations {
 				id := client.NextWriteID(wire.WriteID{})
-				operations[i] = wire.BatchOperation{Op: "increment", Key: []byte("n"), By: 1, WriteID: id}
+				operations[i] = client.OpIncrement("n", 1, client.WriteID(id))
 			}
 			results, err := c.client.Batch(t.Context(), operations)
 			c.must(err)
 			last = results[len(results)-1]
 		}
-		if string(last.Value) != fmt.Sprint(processes) {
-			t.Errorf("the last increment got %q, %+v", last.Value, last.Problem)
+		if sum, err := last.Sum(); sum != processes {
+			t.Errorf("the last increment got %d: %v", sum, err)
 		}
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
@@ -33,10 +32,10 @@ func TestSnapshotWhileKeysExpireAllTheTime(t *testing.T) {
 			Retry:     client.RetryPolicy{MaxAttempts: 1},
 		})
 		first := time.Now().Add(5 * time.Second).Truncate(time.Millisecond)
-		var puts []wire.BatchOperation
+		var puts []client.Op
 		for i := range keys {
 			deadline := first.Add(time.Duration(i) * time.Millisecond)
-			puts = append(puts, wire.BatchOperation{Op: "put", Key: fmt.Appendf(nil, "s:%04d", i), ExpiresAt: deadline})
+			puts = append(puts, client.OpPut(fmt.Sprintf("s:%04d", i), nil, client.ExpiresAt(deadline)))
 		}
 		if _, err := c.Batch(t.Context(), puts); err != nil {
 			t.Fatal(err)
@@ -52,7 +51,7 @@ func TestSnapshotWhileKeysExpireAllTheTime(t *testing.T) {
 				items = append(items, item)
 			}
 			for i, item := range items {
-				if want := string(puts[keys-len(items)+i].Key); item.Key != want {
+				if want := puts[keys-len(items)+i].Key(); item.Key != want {
 					t.Fatalf("item %d is %s, want %s: the shards were read at different times", i, item.Key, want)
 				}
 			}

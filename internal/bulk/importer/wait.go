@@ -19,10 +19,10 @@ const explainWaitAfter = 2 * time.Second
 // fail with such an error, but an import keeps retrying, because a node restart should not abort
 // the import of a long file. result is a result that requires a retry. err is the error of the
 // whole request, if it failed. since is the time since the last line was stored.
-func (j *Job) sayWhyItWaits(ctx context.Context, result wire.BatchResult, err error, since time.Duration) {
+func (j *Job) sayWhyItWaits(ctx context.Context, result client.Result, err error, since time.Duration) {
 	code, reason, lasting := wire.Code(""), "", false
-	if result.Problem != nil {
-		code, reason = result.Problem.Code, bulk.DetailOf(result)
+	if failure := bulk.FailureOf(result); failure.Status != 0 {
+		code, reason = failure.Code, bulk.DetailOf(result)
 	}
 	var e *client.Error
 	if errors.As(err, &e) {

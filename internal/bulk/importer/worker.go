@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"time"
 
@@ -126,15 +125,15 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 // cause is the first failure among these lines. It is the informative failure, because later
 // results may say only that an earlier line is missing.
 func (w *importWorker) sortResults(
-	lines []importLine, results []wire.BatchResult,
-) (again []importLine, cause wire.BatchResult) {
+	lines []importLine, results []client.Result,
+) (again []importLine, cause client.Result) {
 	for i, line := range lines {
 		r := results[i]
 		switch {
 		// A lane's lines are executed in order, so a line that was passed has been stored.
-		case r.Outcome == wire.Applied, r.Problem != nil && r.Problem.Code == wire.CodeWriteIDPassed:
+		case r.Outcome == wire.Applied, bulk.FailureOf(r).Code == wire.CodeWriteIDPassed:
 			w.finish(line, false)
-		case r.Outcome == wire.NotApplied && bulk.IsRefused(r.Status):
+		case r.Outcome == wire.NotApplied && bulk.IsRefused(bulk.FailureOf(r).Status):
 			w.job.refuse(line, bulk.DetailOf(r))
 			w.finish(line, true)
 		default:
@@ -142,7 +141,7 @@ func (w *importWorker) sortResults(
 				line.unknown = true
 				w.job.unknownLines.Add(1)
 			}
-			if cause.Status == 0 {
+			if bulk.FailureOf(cause).Status == 0 {
 				cause = r
 			}
 			again = append(again, line)
@@ -161,39 +160,31 @@ func (w *importWorker) finish(line importLine, refused bool) {
 
 // send stores lines with one request. A large value is sent alone by PUT, which allows the largest
 // values.
-func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.BatchResult, error) {
+func (w *importWorker) send(ctx context.Context, lines []importLine) ([]client.Result, error) {
 	if len(lines) == 1 && len(lines[0].value) > bulk.BatchBytes {
 		return w.sendOne(ctx, lines[0])
 	}
-	operations := make([]wire.BatchOperation, len(lines))
+	operations := make([]client.Op, len(lines))
 	for i, line := range lines {
-		operations[i] = wire.BatchOperation{
-			Op:        "put",
-			Key:       line.key,
-			Value:     line.value,
-			TTL:       line.ttl,
-			ExpiresAt: line.deadline,
-			WriteID:   w.writeID(line),
-		}
+		operations[i] = client.OpPut(string(line.key), line.value, w.optionsOf(line)...)
 	}
 	return w.job.kv.Batch(ctx, operations, client.OnlyThisCall())
 }
 
-func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.BatchResult, error) {
-	options := []client.Option{client.WriteID(w.writeID(line)), client.OnlyThisCall()}
+func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]client.Result, error) {
+	_, err := w.job.kv.Put(ctx, string(line.key), line.value, append(w.optionsOf(line), client.OnlyThisCall())...)
+	return []client.Result{{Outcome: client.OutcomeOf(err), Err: err}}, nil
+}
+
+func (w *importWorker) optionsOf(line importLine) []client.Option {
+	options := []client.Option{client.WriteID(w.writeID(line))}
 	if line.ttl > 0 {
-		options = append(options, client.TTL(time.Duration(line.ttl)*time.Millisecond))
+		options = append(options, client.TTL(bulk.TTLOf(line.ttl)))
 	}
 	if !line.deadline.IsZero() {
 		options = append(options, client.ExpiresAt(line.deadline))
 	}
-	_, err := w.job.kv.Put(ctx, string(line.key), line.value, options...)
-	result := wire.BatchResult{Outcome: client.OutcomeOf(err)}
-	var e *client.Error
-	if errors.As(err, &e) {
-		result.Status, result.Problem = e.Status, &wire.Problem{Code: e.Code, Detail: e.Detail}
-	}
-	return []wire.BatchResult{result}, nil
+	return options
 }
 
 // writeID returns the write id of a line. The writer stands for the line's lane, and the number is

@@ -109,7 +109,7 @@ func (j *Job) Run(ctx context.Context, in io.Reader, size int64) error {
 func (j *Job) storeKeys(ctx context.Context, in io.Reader, size int64, sha256 string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	batches := make(chan []wire.BatchOperation)
+	batches := make(chan []client.Op)
 	var workers sync.WaitGroup
 	for range j.options.Parallel {
 		workers.Go(func() {
@@ -135,13 +135,13 @@ func (j *Job) storeKeys(ctx context.Context, in io.Reader, size int64, sha256 st
 
 // feed reads the backup and passes its keys on in batches.
 func (j *Job) feed(
-	ctx context.Context, in io.Reader, sha256 string, batches chan<- []wire.BatchOperation, show func(offset int64),
+	ctx context.Context, in io.Reader, sha256 string, batches chan<- []client.Op, show func(offset int64),
 ) (int64, error) {
 	r, err := archive.NewReader(in)
 	if err != nil {
 		return 0, err
 	}
-	var batch []wire.BatchOperation
+	var batch []client.Op
 	size, shown := 0, time.Now()
 	send := func() error {
 		select {
@@ -170,15 +170,13 @@ func (j *Job) feed(
 			}
 			size = len(entry.Key) + len(entry.Value)
 		}
-		batch = append(batch, wire.BatchOperation{
-			Op:           "restore",
-			Key:          entry.Key,
-			Value:        entry.Value,
-			TTL:          entry.TTL,
-			ExpiresAt:    entry.ExpiresAt,
-			Revision:     entry.Revision,
-			BaseRevision: j.baseRevision,
-		})
+		batch = append(batch, client.OpRestore(client.Item{
+			Key:       string(entry.Key),
+			Value:     entry.Value,
+			Revision:  entry.Revision,
+			ExpiresIn: bulk.TTLOf(entry.TTL),
+			ExpiresAt: entry.ExpiresAt,
+		}, j.baseRevision))
 		if time.Since(shown) > bulk.MeterPause {
 			shown = time.Now()
 			show(r.Bytes())
@@ -190,7 +188,7 @@ func (j *Job) feed(
 const restoreBatch = 500
 
 // store sends a batch until each key is stored.
-func (j *Job) store(ctx context.Context, left []wire.BatchOperation) error {
+func (j *Job) store(ctx context.Context, left []client.Op) error {
 	progress := time.Now()
 	for round := 0; len(left) > 0; round++ {
 		results, err := j.kv.Batch(ctx, left)
@@ -231,15 +229,15 @@ func (j *Job) store(ctx context.Context, left []wire.BatchOperation) error {
 // sort returns the keys that must be sent again, and why. refused is the error for a key that
 // cannot be stored.
 func (j *Job) sort(
-	batch []wire.BatchOperation, results []wire.BatchResult,
-) (again []wire.BatchOperation, reason string, refused error) {
+	batch []client.Op, results []client.Result,
+) (again []client.Op, reason string, refused error) {
 	for i, operation := range batch {
 		r := results[i]
-		switch {
+		switch status := bulk.FailureOf(r).Status; {
 		case r.Outcome == wire.Applied:
 			j.stored.Add(1)
-		case r.Outcome == wire.NotApplied && (bulk.IsRefused(r.Status) || r.Status == http.StatusConflict):
-			return nil, "", fmt.Errorf("key %q: %s", operation.Key, bulk.DetailOf(r))
+		case r.Outcome == wire.NotApplied && (bulk.IsRefused(status) || status == http.StatusConflict):
+			return nil, "", fmt.Errorf("key %q: %s", operation.Key(), bulk.DetailOf(r))
 		default:
 			again, reason = append(again, operation), bulk.DetailOf(r)
 		}

@@ -78,9 +78,9 @@ func testLeadersFollowEachOther(t *testing.T) {
 
 func wantCondition(t *testing.T, c *client.Client, leader *election.Leadership, holds bool) {
 	t.Helper()
-	reply, err := c.Transact(t.Context(), wire.TransactionRequest{
-		Compare: []wire.Comparison{leader.Condition()},
-		Then:    []wire.BatchOperation{{Op: "put", Key: []byte("k"), Value: []byte("v")}},
+	reply, err := c.Transact(t.Context(), client.Transaction{
+		If:   []client.Comparison{leader.Condition()},
+		Then: []client.Op{client.OpPut("k", []byte("v"))},
 	})
 	if err != nil || reply.Succeeded != holds {
 		t.Errorf("the condition holds: %t, want %t: %v", reply.Succeeded, holds, err)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
@@ -165,9 +164,9 @@ func testLockOfAnotherIsLeftAlone(t *testing.T) {
 		l    *lock.Lock
 		want bool
 	}{"first": {first, false}, "second": {second, true}} {
-		reply, err := c.Transact(t.Context(), wire.TransactionRequest{
-			Compare: []wire.Comparison{test.l.Condition()},
-			Then:    []wire.BatchOperation{{Op: "put", Key: []byte("b"), Value: []byte(name)}},
+		reply, err := c.Transact(t.Context(), client.Transaction{
+			If:   []client.Comparison{test.l.Condition()},
+			Then: []client.Op{client.OpPut("b", []byte(name))},
 		})
 		if err != nil || reply.Succeeded != test.want {
 			t.Errorf("a transaction of the %s holder: %+v, %v", name, reply, err)

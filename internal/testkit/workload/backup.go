@@ -179,7 +179,7 @@ func (w *worker) restoreAll(ctx context.Context, lines []wire.BatchOperation) bo
 }
 
 func (w *worker) allRestored(ctx context.Context, lines []wire.BatchOperation) bool {
-	results, err := w.client.Batch(ctx, lines)
+	results, err := sendBatch(ctx, w.client, lines)
 	all := err == nil
 	for _, r := range results {
 		if r.Status == http.StatusConflict {
@@ -197,7 +197,7 @@ func (w *worker) restoreLate() {
 	ctx, cancel := context.WithTimeout(context.Background(), w.OperationTimeout)
 	defer cancel()
 	lines := restoreLines(w.Keys)
-	results, _ := w.client.Batch(ctx, lines) // without an answer there is nothing to check
+	results, _ := sendBatch(ctx, w.client, lines) // without an answer there is nothing to check
 	for i, r := range results {
 		if r.Status == http.StatusCreated {
 			w.reportUnexpected(RestoreOnce.errorf("a late copy of a restore brought %q back", lines[i].Key))

@@ -26,7 +26,7 @@ func (w *worker) batch(timeout time.Duration) {
 	for i, o := range list {
 		numbers[i] = w.recorder.Called(o)
 	}
-	results, err := w.writeClient().Batch(ctx, lines, client.OnlyThisCall())
+	results, err := sendBatch(ctx, w.writeClient(), lines, client.OnlyThisCall())
 	for i, o := range list {
 		recordLine(o, results[i])
 		w.recorder.Returned(numbers[i], o)

@@ -58,10 +58,10 @@ func (p *application) putMany(prefix string, ttl time.Duration) (keys []string, 
 		keys = append(keys, fmt.Sprintf("%s%04d%c", prefix, i, last))
 		id = client.NextWriteID(id)
 		puts = append(puts, wire.BatchOperation{
-			Op:      "put",
-			Key:     []byte(keys[i]),
-			TTL:     uint64(ttl.Milliseconds()),
-			WriteID: id,
+			Op:              "put",
+			Key:             []byte(keys[i]),
+			TTLMilliseconds: uint64(ttl.Milliseconds()),
+			WriteID:         id,
 		})
 	}
 	// Resend the failed puts, as kvorum import does. CodeWriteIDPassed means that an earlier

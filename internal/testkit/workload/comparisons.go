@@ -39,7 +39,7 @@ func (p *application) compare() {
 		if wrong > 1 { // the new goroutine is the only user of p.random until it ends
 			reading.Go(func() { p.readInTurn(running, request.Else) })
 		}
-		reply, err := p.client.Transact(context.Background(), request)
+		reply, err := sendTransaction(context.Background(), p.client, request)
 		ended()
 		reading.Wait()
 		p.check(err)

@@ -83,7 +83,7 @@ func (p *application) touch(key string) {
 	default:
 		return
 	}
-	_, err := p.client.Transact(context.Background(), t)
+	_, err := sendTransaction(context.Background(), p.client, t)
 	p.check(err)
 }
 
@@ -149,12 +149,12 @@ func (p *application) expire() {
 		key := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26)
 		ttl := time.Duration(200+p.random.IntN(2000)) * time.Millisecond
 		start := time.Now()
-		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{
+		results, err := sendBatch(context.Background(), p.client, []wire.BatchOperation{
 			{
-				Op:    "put",
-				Key:   []byte(key),
-				Value: []byte("x"),
-				TTL:   uint64(ttl.Milliseconds()),
+				Op:              "put",
+				Key:             []byte(key),
+				Value:           []byte("x"),
+				TTLMilliseconds: uint64(ttl.Milliseconds()),
 			},
 		})
 		p.check(err)

@@ -20,7 +20,7 @@ func (p *application) deleteByPrefix() {
 			keys = append(keys, all+rest)
 			puts.Then = append(puts.Then, wire.BatchOperation{Op: "put", Key: []byte(all + rest), Value: []byte("x")})
 		}
-		_, err := p.client.Transact(context.Background(), puts)
+		_, err := sendTransaction(context.Background(), p.client, puts)
 		p.check(err)
 		if err == nil {
 			p.deleteAndCheck(all+"b", keys)
@@ -42,7 +42,7 @@ func (p *application) deleteAndCheck(prefix string, keys []string) {
 	for _, key := range keys {
 		reads = append(reads, wire.BatchOperation{Op: "get", Key: []byte(key)})
 	}
-	results, err := p.client.Batch(context.Background(), reads)
+	results, err := sendBatch(context.Background(), p.client, reads)
 	p.check(err)
 	matching := uint64(0)
 	for i, key := range keys {

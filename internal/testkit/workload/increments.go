@@ -49,7 +49,7 @@ func (p *application) count() {
 
 // incrementInBatch increments the key by a batch. sum is nil if the new value is not known.
 func (p *application) incrementInBatch(key string, id wire.WriteID) (sum []byte, outcome wire.Outcome) {
-	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{
+	results, err := sendBatch(context.Background(), p.client, []wire.BatchOperation{
 		{Op: "increment", Key: []byte(key), By: 1, WriteID: id},
 	}, client.OnlyThisCall())
 	p.check(err)

@@ -133,7 +133,7 @@ func (l *heldLease) present() (n int, isKnown bool) {
 	for _, key := range l.keys {
 		reads.Then = append(reads.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
 	}
-	reply, err := l.client.Transact(context.Background(), reads)
+	reply, err := sendTransaction(context.Background(), l.client, reads)
 	l.check(err)
 	for _, o := range reply.Results {
 		if o.Status == http.StatusOK {

@@ -12,7 +12,6 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/client/wire"
 )
 
 // fencing is shared by clients that take the same lock in turns. A later holder must have a higher
@@ -80,11 +79,9 @@ func (f *fencing) got(token, before uint64) error {
 // write stores the lock's token in fencedKey, on the condition that this client still holds the
 // lock.
 func (f *fencing) write(p *application, l *lock.Lock) {
-	reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{
-		Compare: []wire.Comparison{l.Condition()},
-		Then: []wire.BatchOperation{
-			{Op: "put", Key: []byte(fencedKey), Value: strconv.AppendUint(nil, l.Token(), 10)},
-		},
+	reply, err := p.client.Transact(context.Background(), client.Transaction{
+		If:   []client.Comparison{l.Condition()},
+		Then: []client.Op{client.OpPut(fencedKey, strconv.AppendUint(nil, l.Token(), 10))},
 	})
 	p.check(err)
 	if err != nil || !reply.Succeeded || reply.Replayed || reply.Results[0].Revision == 0 {

@@ -178,7 +178,7 @@ func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version
 		kind:     wire.EventPut,
 		value:    o.Value,
 		earliest: called,
-		expiry:   expiry{time.Duration(o.TTL) * time.Millisecond, called, o.ExpiresAt},
+		expiry:   expiry{time.Duration(o.TTLMilliseconds) * time.Millisecond, called, o.ExpiresAt},
 	}
 	switch {
 	case o.Op == "put":

@@ -160,7 +160,7 @@ func (o *owner) drawOperation(k *ownedKey, mayRead bool) wire.BatchOperation {
 		op.Min, op.Max = o.drawBounds(k, op.By)
 	}
 	if o.random.IntN(o.style.expiresIn) == 0 || (op.Op == "expiry" && o.random.IntN(2) == 0) {
-		op.TTL, op.ExpiresAt = o.drawExpiry()
+		op.TTLMilliseconds, op.ExpiresAt = o.drawExpiry()
 	}
 	return op
 }

@@ -79,7 +79,7 @@ func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 	case draw == 1 && !op.ExpiresAt.IsZero():
 		op.ExpiresAt = op.ExpiresAt.Add(time.Second)
 	case draw == 1 && op.Op != "delete":
-		op.TTL += 1000
+		op.TTLMilliseconds += 1000
 	case op.IfRevision != nil:
 		op.IfRevision = new(uint64(unusedRevision - 1))
 	default:

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
@@ -81,7 +80,7 @@ func resultOfError(err error) result {
 type sender func(*client.Client, []wire.BatchOperation) []result
 
 func sendAsBatch(c *client.Client, operations []wire.BatchOperation) []result {
-	lines, err := c.Batch(context.Background(), operations, client.OnlyThisCall())
+	lines, err := sendBatch(context.Background(), c, operations, client.OnlyThisCall())
 	if isUnexpected(err) {
 		return slices.Repeat([]result{resultOfError(err)}, len(operations))
 	}
@@ -128,7 +127,7 @@ func call(c *client.Client, o wire.BatchOperation) result {
 		n, written, err = c.Increment(ctx, key, o.By, options...)
 		r.Value = strconv.AppendInt(nil, n, 10)
 	case o.ExpiresAt.IsZero():
-		written, err = c.SetExpiry(ctx, key, time.Duration(o.TTL)*time.Millisecond, options...)
+		written, err = c.SetExpiry(ctx, key, ttlOf(o), options...)
 	default:
 		written, err = c.SetDeadline(ctx, key, o.ExpiresAt, options...)
 	}
@@ -183,8 +182,8 @@ func optionsOf(o wire.BatchOperation) []client.Option {
 	}
 	switch {
 	case o.Op == "expiry": // SetExpiry and SetDeadline take the expiry as an argument
-	case o.TTL > 0:
-		options = append(options, client.TTL(time.Duration(o.TTL)*time.Millisecond))
+	case o.TTLMilliseconds > 0:
+		options = append(options, client.TTL(ttlOf(o)))
 	case !o.ExpiresAt.IsZero():
 		options = append(options, client.ExpiresAt(o.ExpiresAt))
 	}

@@ -59,7 +59,7 @@ func (t *sentTransaction) send(c *client.Client) judgment {
 }
 
 func (t *sentTransaction) attempt(c *client.Client, request wire.TransactionRequest) (wire.TransactionReply, error) {
-	return c.Transact(context.Background(), request, t.retry.options()...)
+	return sendTransaction(context.Background(), c, request, t.retry.options()...)
 }
 
 func (t *sentTransaction) key(name []byte) *ownedKey { return t.keys[string(name)] }

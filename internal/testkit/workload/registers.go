@@ -34,7 +34,7 @@ func (r *registers) run(p *application) {
 	for n := 0; p.next(); n++ {
 		request, recorded := p.nextTransaction(fmt.Sprintf("%d-%d", number, n))
 		recorded.Client, recorded.Call = number, int64(time.Since(r.start))
-		reply, err := p.client.Transact(context.Background(), request)
+		reply, err := sendTransaction(context.Background(), p.client, request)
 		p.check(err)
 		recorded.Return = int64(time.Since(r.start))
 		if record(&recorded, reply, err); isApplied(recorded) {

@@ -47,7 +47,7 @@ func (p *application) drawTransfer(counterKey string) wire.TransactionRequest {
 func (p *application) transfer() {
 	done := counter{key: fmt.Sprintf("%stransfers-%d", applicationPrefix, p.number)}
 	for p.next() {
-		reply, err := p.client.Transact(context.Background(), p.drawTransfer(done.key))
+		reply, err := sendTransaction(context.Background(), p.client, p.drawTransfer(done.key))
 		p.check(err)
 		if outcome := client.OutcomeOf(err); outcome != wire.Applied {
 			done.missed(outcome)
@@ -69,7 +69,7 @@ func (p *application) audit() {
 		for _, key := range accounts() {
 			reads.Then = append(reads.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
 		}
-		reply, err := p.client.Transact(context.Background(), reads)
+		reply, err := sendTransaction(context.Background(), p.client, reads)
 		p.check(err)
 		if err != nil || reply.Replayed {
 			continue

@@ -68,7 +68,7 @@ func (w *watchedKeys) write(p *application) {
 		case string(o.Key) == deletedKey && p.random.IntN(2) == 0:
 			o.Op = "delete"
 		case string(o.Key) == expiringKey:
-			o.TTL = uint64(100 + p.random.IntN(1000))
+			o.TTLMilliseconds = uint64(100 + p.random.IntN(1000))
 		}
 		w.send(p, o)
 	}
@@ -87,7 +87,7 @@ func (w *watchedKeys) send(p *application, o wire.BatchOperation) uint64 {
 	if o.Op == "put" {
 		c.kind, o.Value = wire.EventPut, []byte(strconv.Itoa(c.number))
 	}
-	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{o})
+	results, err := sendBatch(context.Background(), p.client, []wire.BatchOperation{o})
 	p.check(err)
 	if c.revision = results[0].Revision; results[0].Outcome != wire.Applied || c.revision == 0 {
 		return 0

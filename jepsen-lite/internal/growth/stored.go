@@ -59,10 +59,10 @@ func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, a
 		if first >= all {
 			return nil
 		}
-		var batch []wire.BatchOperation
+		var batch []client.Op
 		for number := first; number < min(first+batchSize, all); number++ {
 			key := storedKey(number)
-			batch = append(batch, wire.BatchOperation{Op: "put", Key: []byte(key), Value: []byte(storedValue(key))})
+			batch = append(batch, client.OpPut(key, []byte(storedValue(key))))
 		}
 		if err := storeBatch(ctx, kv, batch); err != nil {
 			return err
@@ -73,18 +73,18 @@ func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, a
 // storeBatch stores a batch, and retries if any of its operations was not applied, because a leader
 // can lose its leadership on a busy host. Retrying is safe because each key is always written with
 // the same value.
-func storeBatch(ctx context.Context, kv *client.Client, batch []wire.BatchOperation) (err error) {
+func storeBatch(ctx context.Context, kv *client.Client, batch []client.Op) (err error) {
 	const attempts = 3
 	for range attempts {
-		var results []wire.BatchResult
+		var results []client.Result
 		if results, err = kv.Batch(ctx, batch); err != nil {
 			continue
 		}
-		failed := slices.IndexFunc(results, func(r wire.BatchResult) bool { return r.Outcome != wire.Applied })
+		failed := slices.IndexFunc(results, func(r client.Result) bool { return r.Outcome != wire.Applied })
 		if failed < 0 {
 			return nil
 		}
-		err = fmt.Errorf("a key could not be stored: %+v", results[failed].Problem)
+		err = fmt.Errorf("a key could not be stored: %w", results[failed].Err)
 	}
 	return err
 }
