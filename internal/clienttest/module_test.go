@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -79,6 +80,19 @@ func TestApplicationGetsNoDependency(t *testing.T) {
 			source += "import _ \"" + name + "\"\n"
 		}
 	}
+	application := newApplication(t, source)
+	got := run(t, application, "go", "list", "-m", "-f", "{{.Path}} {{.GoVersion}}", "all")
+	if want := "app 1.24\ngithub.com/kvorum/kvorum/client 1.24\n"; got != want {
+		t.Errorf("the application has these modules and Go versions:\n%swant:\n%s", got, want)
+	}
+	// The compiler accepts functions of a newer standard library, but this analyzer does not.
+	run(t, moduleDirectory, "go", "vet", "-stdversion", "./...")
+}
+
+// newApplication returns the directory of a module for Go 1.24 that has one source file and uses
+// the client as its README says.
+func newApplication(t *testing.T, source string) string {
+	t.Helper()
 	application := t.TempDir()
 	if err := os.WriteFile(filepath.Join(application, "app.go"), []byte(source), 0o600); err != nil {
 		t.Fatal(err)
@@ -91,10 +105,26 @@ func TestApplicationGetsNoDependency(t *testing.T) {
 	run(t, application, "go", "mod", "init", "app")
 	run(t, application, "go", "mod", "edit", "-go=1.24", "-replace=github.com/kvorum/kvorum/client="+module)
 	run(t, application, "go", "mod", "tidy")
-	got := run(t, application, "go", "list", "-m", "-f", "{{.Path}} {{.GoVersion}}", "all")
-	if want := "app 1.24\ngithub.com/kvorum/kvorum/client 1.24\n"; got != want {
-		t.Errorf("the application has these modules and Go versions:\n%swant:\n%s", got, want)
+	return application
+}
+
+// TestProgramOfTheReadme joins the page's blocks of Go code and runs them. Each call of Println has
+// its output in a comment.
+func TestProgramOfTheReadme(t *testing.T) {
+	dependOnModule(t)
+	page, err := os.ReadFile(filepath.Join(moduleDirectory, "README.md"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	// The compiler accepts functions of a newer standard library, but this analyzer does not.
-	run(t, moduleDirectory, "go", "vet", "-stdversion", "./...")
+	var source, want string
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		source += block[1]
+	}
+	for _, call := range regexp.MustCompile(`fmt\.Println\(.*\) +// (.*\n)`).FindAllStringSubmatch(source, -1) {
+		want += call[1]
+	}
+	source = strings.ReplaceAll(source, "http://127.0.0.1:8080", kvorumtest.StartNode(t).URL())
+	if got := run(t, newApplication(t, source), "go", "run", "."); got != want {
+		t.Errorf("the program printed:\n%swant:\n%s", got, want)
+	}
 }
