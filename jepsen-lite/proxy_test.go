@@ -156,6 +156,9 @@ func TestHAProxyWithoutRouter(t *testing.T) {
 	repeated, failed := h.Front.Put(ctx, "early", "bird", wire.HeaderIdempotencyKey, "early")
 	check(t, failed)
 	wantProblem(t, repeated, http.StatusServiceUnavailable, wire.Unknown)
+	repeated, failed = h.Front.Put(ctx, "early", "bird", wire.HeaderWriteID, "0000000000000001-1-00000000")
+	check(t, failed)
+	wantProblem(t, repeated, http.StatusServiceUnavailable, wire.Unknown)
 	ops := func(path string, want int) { // waits, because servers count as up until the first health check
 		t.Helper()
 		check(t, cluster.WaitFor(ctx, "HAProxy to answer "+path, func(context.Context) error {

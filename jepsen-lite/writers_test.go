@@ -16,8 +16,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
-// writers store unique keys until they are stopped, and record the outcome of each write. They use
-// no idempotency keys, so the client repeats only writes that were certainly not applied.
+// writers store unique keys until they are stopped, and record the outcome of each write.
 type writers struct {
 	acked   atomic.Int64
 	stopped atomic.Bool

@@ -69,7 +69,10 @@ func TestAddressGoesToAnotherCluster(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		for _, err := range old.Watch(ctx, client.WatchOptions{Key: "owner"}) {
+		for event, err := range old.Watch(ctx, client.WatchOptions{Key: "owner"}) {
+			if err == nil {
+				err = event.Cause // of the event "stale", which comes first
+			}
 			if !errors.Is(err, client.ErrWrongCluster) || errors.Is(err, context.DeadlineExceeded) {
 				t.Fatalf("a watch of the old client: %v", err)
 			}
