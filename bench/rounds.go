@@ -59,7 +59,11 @@ func forOneMinute(ctx context.Context, o *options, s scenario) ([]report.Series,
 
 // forThreeMinutes measures each side for three minutes in all.
 func forThreeMinutes(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
-	return o.inTurn(ctx, s, timing{rounds: 18, warmUp: o.duration / 5, window: 10 * time.Second})
+	all, err := o.inTurn(ctx, s, timing{rounds: 18, warmUp: o.duration / 5, window: 10 * time.Second})
+	for _, series := range all {
+		series.Rounds[0].Values[report.Growth] = series.ResidentGrowth()
+	}
+	return all, err
 }
 
 // inTurn starts the clusters of all sides, and puts load on one at a time.

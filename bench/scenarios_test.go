@@ -24,6 +24,7 @@ func TestScenariosMeasureAllGoals(t *testing.T) {
 			report.RefusalP99:         1,
 			report.Connecting:         1,
 			report.Resident:           1,
+			report.Growth:             1,
 			report.Restarted:          1,
 			report.Anonymous:          1,
 			report.AnonymousRestarted: 1,

@@ -92,7 +92,13 @@ func retryRows() []row {
 		without := reference{"kvorum" + variant + "-no-retries", "without retries"}
 		return row{title, "retries", variant, Rate, without, atLeast(0.85)}
 	}
-	return []row{cost("put to random keys", "-random"), cost("put to one key", "-one-key")}
+	growth := func(variant string) row {
+		return row{"the same: growth of resident memory", "retries", variant, Growth, reference{}, limit(10)}
+	}
+	return []row{
+		cost("put to random keys", "-random"), growth("-random"),
+		cost("put to one key", "-one-key"), growth("-one-key"),
+	}
 }
 
 func regionRows() []row {

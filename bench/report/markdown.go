@@ -177,7 +177,7 @@ func (m Metric) Format(value float64) string {
 		return number(value) + "/s"
 	case m == Refused:
 		return whole(int(value))
-	case m == Idle || m == Others:
+	case m == Idle || m == Others || m == Growth:
 		return fmt.Sprintf("%.0f %%", value)
 	}
 	units := map[Metric]string{"s": "s", "ms": "ms", "us": "µs", "mb": "MB", "kb": "KB"}

@@ -27,6 +27,7 @@ const (
 	Window       Metric = "window_s"
 	Resident     Metric = "resident_mb" // of the largest node
 	Restarted    Metric = "resident_after_restart_mb"
+	Growth       Metric = "resident_growth_percent" // see Series.ResidentGrowth
 	// Anonymous and AnonymousRestarted are Resident and Restarted without memory-mapped files.
 	Anonymous          Metric = "anonymous_mb"
 	AnonymousRestarted Metric = "anonymous_after_restart_mb"
@@ -93,6 +94,15 @@ func (s Series) values(m Metric) (list []float64) {
 }
 
 func (s Series) median(m Metric) float64 { return median(s.values(m)) }
+
+// ResidentGrowth returns by how many percent the median of Resident is higher in the last third of
+// the rounds than in the middle third. The first third is left out, because the heap, the log and
+// the history for watches are still filling then.
+func (s Series) ResidentGrowth() float64 {
+	resident := s.values(Resident)
+	third := len(resident) / 3
+	return 100 * (median(resident[2*third:])/median(resident[third:2*third]) - 1)
+}
 
 func (s Series) errors() map[string]int {
 	all := map[string]int{}
