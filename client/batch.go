@@ -34,7 +34,7 @@ func (c *Client) Batch(ctx context.Context, operations []Op, list ...Option) ([]
 		}
 	}
 	b := newBatch(lines)
-	failure := c.sendBatch(ctx, b, c.optionsOf(list))
+	failure := c.sendBatch(ctx, b, givenOptions(list))
 	sent := 0
 	for i := range results {
 		if results[i].Err == nil {

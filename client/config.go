@@ -60,8 +60,8 @@ type Config struct {
 	// single keys go to the replicas in this zone in round-robin order, and to other zones only if
 	// these replicas fail. Zone requires DirectRouting.
 	Zone string
-	// Consistency is the default consistency of reads; "" means linearizable. MaxStale is the
-	// maximum staleness of wire.Bounded reads.
+	// Consistency is the default consistency of reads; "" means linearizable, or wire.Bounded if
+	// MaxStale is set. MaxStale is the maximum staleness of bounded reads.
 	Consistency wire.Consistency
 	MaxStale    time.Duration
 	// DisableAutoBatch sends each call in a request of its own. By default, concurrent calls on
@@ -123,6 +123,7 @@ func New(config Config) (*Client, error) {
 	if config.Zone != "" && !config.DirectRouting {
 		return nil, errors.New("client: Zone needs DirectRouting: set that too, or give endpoints in the zone")
 	}
+	config.Consistency = impliedConsistency(config.Consistency, config.MaxStale)
 	if err := checkConsistency(config.Consistency, config.MaxStale); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}

@@ -21,6 +21,10 @@ func (c *Client) DeletePrefix(
 	ctx context.Context, prefix string, progress func(deleted uint64),
 ) (deleted uint64, err error) {
 	const operation = "delete-prefix"
+	if prefix == "" {
+		return 0, refuse(operation, "", wire.CodeInvalidRequest,
+			"the prefix is empty: say how the keys begin that are to be deleted")
+	}
 	if e := checkKey(operation, prefix); e != nil {
 		return 0, e
 	}

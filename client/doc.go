@@ -6,11 +6,11 @@
 // still happen (unknown). The client never reports one outcome as another. Once an attempt of a
 // write was sent and not answered, the write ends as applied or unknown, even if later attempts are
 // refused. The only exception is a refusal that the servers have recorded under the write's
-// idempotency key, because that refusal covers all attempts.
+// id, because that refusal covers all attempts.
 //
-// The client retries only what is safe to retry: reads, writes that were never sent, writes that a
-// server provably refused (a 429 or 503 reply with the outcome not-applied), and any write that has
-// an idempotency key.
+// The client retries reads and writes until Config.Timeout. Each write gets a write id, by which
+// the servers recognize a repetition, so the write is executed at most once. After an unknown
+// outcome, the application can repeat the write with Error.WriteID.
 //
 // Concurrent calls are combined into one batch request, unless Config.DisableAutoBatch is set. Each
 // call still has its own outcome.

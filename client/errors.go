@@ -60,13 +60,11 @@ type Error struct {
 	mayBeAppliedEarlier bool          // an attempt before the last one may have been applied
 }
 
-// Error names the operation, its outcome and the reason.
+// Error names the operation, its outcome and the reason. It leaves out the key, because a key may
+// be a secret such as the id of a session, and errors are usually written to a log.
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString(e.Operation)
-	if e.Key != "" {
-		b.WriteString(" " + strconv.Quote(e.Key))
-	}
 	switch {
 	case e.Outcome == wire.Unknown:
 		b.WriteString(": outcome unknown")

@@ -17,7 +17,7 @@ import (
 // cases nothing is changed.
 //
 // If a reply is lost, the client retries, and gets the sum of the first execution. Options: Min,
-// Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey, WriteID.
 func (c *Client) Increment(
 	ctx context.Context, key string, by int64, list ...Option,
 ) (sum int64, written Written, err error) {
@@ -64,7 +64,7 @@ func incrementOf(key string, by int64) keyWrite {
 
 // SetExpiry makes a key expire after ttl from now on, or never if ttl is 0. The value stays, and
 // the key gets a new revision. An absent key gives ErrNotFound. Options: IfRevision, IfPresent,
-// IdempotencyKey.
+// IdempotencyKey, WriteID.
 func (c *Client) SetExpiry(ctx context.Context, key string, ttl time.Duration, list ...Option) (Written, error) {
 	return c.setExpiry(ctx, key, ttlOrNever(ttl), list)
 }

@@ -74,26 +74,26 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 
 // Put stores a value, whether or not the key exists. Without TTL or ExpiresAt the key does not
 // expire, even if it had an expiry before. Options: TTL, ExpiresAt, IfRevision, IfPresent,
-// IfAbsent, IdempotencyKey.
+// IfAbsent, IdempotencyKey, WriteID.
 func (c *Client) Put(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "put", http.MethodPut, key, value, list)
 }
 
 // Create stores a value if the key is absent, else it gives ErrPreconditionFailed. Options:
-// TTL, ExpiresAt, IdempotencyKey.
+// TTL, ExpiresAt, IdempotencyKey, WriteID.
 func (c *Client) Create(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "create", http.MethodPut, key, value, with(list, IfAbsent()))
 }
 
 // Update replaces the value of a key that is there, else it gives ErrPreconditionFailed. Options:
-// TTL, ExpiresAt, IfRevision, IdempotencyKey.
+// TTL, ExpiresAt, IfRevision, IdempotencyKey, WriteID.
 func (c *Client) Update(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "update", http.MethodPut, key, value, with(list, IfPresent()))
 }
 
 // CompareAndSet replaces the value if the key is at the given revision. Otherwise it returns
 // ErrPreconditionFailed, with the key's current revision in Error.Problem.Revision. Options: TTL,
-// ExpiresAt, IdempotencyKey.
+// ExpiresAt, IdempotencyKey, WriteID.
 func (c *Client) CompareAndSet(
 	ctx context.Context, key string, value []byte, revision uint64, list ...Option,
 ) (Written, error) {
@@ -101,7 +101,7 @@ func (c *Client) CompareAndSet(
 }
 
 // Delete removes a key. It returns ErrNotFound if the key is absent. Options: IfRevision,
-// IfPresent, IdempotencyKey.
+// IfPresent, IdempotencyKey, WriteID.
 func (c *Client) Delete(ctx context.Context, key string, list ...Option) (Written, error) {
 	return c.write(ctx, "delete", http.MethodDelete, key, nil, list)
 }

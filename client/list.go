@@ -42,7 +42,7 @@ type ListOptions struct {
 	// Consistency is the consistency of the listing. "" means Config.Consistency, or
 	// wire.Linearizable if Snapshot is set.
 	Consistency wire.Consistency
-	MaxStale    time.Duration // for wire.Bounded
+	MaxStale    time.Duration // the maximum staleness; it implies wire.Bounded if Consistency is ""
 }
 
 // List yields keys and their values, in the byte order of the keys. It fetches one page after
@@ -101,8 +101,8 @@ func (o ListOptions) request(c *Client, operation string, query url.Values) (*re
 		}
 	}
 	reads := c.optionsOf(nil)
-	if o.Consistency != "" || o.Snapshot {
-		reads.consistency, reads.maxStale = cmp.Or(o.Consistency, wire.Linearizable), o.MaxStale
+	if consistency := impliedConsistency(o.Consistency, o.MaxStale); consistency != "" || o.Snapshot {
+		reads.consistency, reads.maxStale = cmp.Or(consistency, wire.Linearizable), o.MaxStale
 	}
 	if err := reads.readQuery(query); err != nil {
 		return nil, refuse(operation, o.Prefix, wire.CodeInvalidRequest, err.Error())

@@ -25,17 +25,17 @@ func OpGet(key string) Op {
 
 // OpPut stores a value; see Client.Put. The value must not be modified until the call has ended.
 func OpPut(key string, value []byte, list ...Option) Op {
-	return keyWrite{operation: "put", method: http.MethodPut, key: key, value: value}.op(optionsOfOp(list))
+	return keyWrite{operation: "put", method: http.MethodPut, key: key, value: value}.op(givenOptions(list))
 }
 
 // OpDelete removes a key; see Client.Delete.
 func OpDelete(key string, list ...Option) Op {
-	return keyWrite{operation: "delete", method: http.MethodDelete, key: key}.op(optionsOfOp(list))
+	return keyWrite{operation: "delete", method: http.MethodDelete, key: key}.op(givenOptions(list))
 }
 
 // OpIncrement adds to a number; see Client.Increment and Result.Sum.
 func OpIncrement(key string, by int64, list ...Option) Op {
-	return incrementOf(key, by).op(optionsOfOp(list))
+	return incrementOf(key, by).op(givenOptions(list))
 }
 
 // OpSetExpiry makes a key expire after ttl, or never if ttl is 0; see Client.SetExpiry.
@@ -68,6 +68,14 @@ func OpRestore(item Item, baseRevision uint64) Op {
 // Key returns the key of the operation.
 func (o Op) Key() string { return string(o.line.Key) }
 
+// MarshalJSON writes the operation as in the HTTP API. It fails if the operation is invalid.
+func (o Op) MarshalJSON() ([]byte, error) {
+	if invalid := o.check(); invalid != nil {
+		return nil, invalid
+	}
+	return o.line.MarshalJSON()
+}
+
 // check returns the error of an invalid operation.
 func (o Op) check() *Error {
 	switch {
@@ -81,7 +89,8 @@ func (o Op) check() *Error {
 	return nil
 }
 
-func optionsOfOp(list []Option) (o options) {
+// givenOptions applies the options of a call that does not use the defaults of Config.
+func givenOptions(list []Option) (o options) {
 	for _, option := range list {
 		option(&o)
 	}
@@ -89,7 +98,7 @@ func optionsOfOp(list []Option) (o options) {
 }
 
 func expiryOp(key string, expiry Option, list []Option) Op {
-	o := optionsOfOp(list)
+	o := givenOptions(list)
 	w, refused := expiryOf(key, expiry, &o)
 	op := w.op(o)
 	if refused != nil {

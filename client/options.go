@@ -170,6 +170,10 @@ func (o options) checkForSeveralKeys(operation string) *Error {
 		return refuse(operation, "", wire.CodeInvalidRequest,
 			"this call takes no condition, expiry or bound as an option: put them into its operations or comparisons")
 	}
+	if o.consistency != "" && o.consistency != wire.Linearizable {
+		return refuse(operation, "", wire.CodeInvalidRequest,
+			"the reads of this call are always linearizable: leave out MaxStale and Consistency, or use Get")
+	}
 	return nil
 }
 
@@ -235,6 +239,14 @@ func (o options) withExpiry(query url.Values) url.Values {
 		query.Set("expires_at", wire.FormatDeadline(o.deadline))
 	}
 	return query
+}
+
+// impliedConsistency returns wire.Bounded if only a maximum staleness is given, and otherwise c.
+func impliedConsistency(c wire.Consistency, maxStale time.Duration) wire.Consistency {
+	if c == "" && maxStale != 0 {
+		return wire.Bounded
+	}
+	return c
 }
 
 func checkConsistency(c wire.Consistency, maxStale time.Duration) error {

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +26,7 @@ func TestOptionsThatWouldBeIgnoredAreRefused(t *testing.T) {
 		"transaction with a condition":              onlyError(c.Transact(ctx, transaction, IfRevision(7))),
 		"transaction with a TTL":                    onlyError(c.Transact(ctx, transaction, TTL(time.Minute))),
 		"batch with a bound":                        onlyError(c.Batch(ctx, puts, Min(0))),
+		"batch with older data":                     onlyError(c.Batch(ctx, puts, MaxStale(time.Minute))),
 		"batch with one key for all":                onlyError(c.Batch(ctx, puts, IdempotencyKey("a"))),
 		"put with an empty idempotency key":         onlyError(c.Put(ctx, "k", nil, IdempotencyKey(""))),
 		"transaction with an empty idempotency key": onlyError(c.Transact(ctx, transaction, IdempotencyKey(""))),
@@ -56,6 +58,19 @@ func TestIfPresentKeepsTheRevision(t *testing.T) {
 		}
 		if got := s.requests()[0].header.Get("If-Match"); got != `"7"` {
 			t.Errorf("If-Match: %s", got)
+		}
+	}
+}
+
+func TestMaxStaleAloneMakesReadsBounded(t *testing.T) {
+	c, s := serve(t, func(c *Config) { c.MaxStale = time.Minute }, lines(false, end(0, "")))
+	for i, test := range []struct {
+		options ListOptions
+		want    string
+	}{{ListOptions{}, "max_stale=1m0s"}, {ListOptions{MaxStale: time.Second}, "max_stale=1s"}} {
+		_, err := c.Count(testContext(t), test.options)
+		if got := s.requests()[i].uri; err != nil || !strings.Contains(got, test.want) {
+			t.Errorf("got %s, want %s: %v", got, test.want, err)
 		}
 	}
 }

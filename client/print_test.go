@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 func TestPrintedClientHasNoSecret(t *testing.T) {
@@ -61,5 +64,38 @@ func TestItemsAreReadable(t *testing.T) {
 		if err := json.Unmarshal(encoded, &decoded); err != nil || !reflect.DeepEqual(decoded, test.item) {
 			t.Errorf("%s was decoded as %v: %v", encoded, decoded, err)
 		}
+	}
+}
+
+func TestErrorsHaveNoKey(t *testing.T) {
+	c, err := New(Config{Endpoints: []string{"http://127.0.0.1:1"}, Retry: RetryPolicy{MaxAttempts: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	const key = "session:secret"
+	_, ofGet := c.Get(context.Background(), key)
+	_, ofPut := c.Put(context.Background(), key, nil)
+	_, ofCount := c.Count(context.Background(), ListOptions{Prefix: key})
+	results, _ := c.Batch(context.Background(), []Op{OpGet(key)})
+	for _, err := range []error{ofGet, ofPut, ofCount, results[0].Err} {
+		if err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("got the error %v", err)
+		}
+	}
+}
+
+func TestOperationsAndResultsKeepTheirValuesInJSON(t *testing.T) {
+	got, err := json.Marshal([]any{
+		Transaction{Then: []Op{OpPut("a", []byte("1"))}},
+		OpGet("a"),
+		Result{Key: "a", Outcome: wire.Applied, Revision: 7, value: []byte("1"), hasValue: true},
+		Result{Key: "a", Outcome: wire.Unknown, Err: ErrUnknownOutcome},
+	})
+	const want = `[{"then":[{"op":"put","key":"a","value":"1"}]},{"op":"get","key":"a"},` +
+		`{"key":"a","outcome":"applied","revision":7,"value":"1"},` +
+		`{"key":"a","outcome":"unknown","error":"outcome unknown"}]`
+	if string(got) != want {
+		t.Errorf("got %s\nwant %s\n%v", got, want, err)
 	}
 }

@@ -2,10 +2,12 @@ package client
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/client/wire"
 )
@@ -35,7 +37,7 @@ type Result struct {
 // key or a lost value is never mistaken for an empty value.
 func (r Result) Value() ([]byte, error) {
 	if r.Err == nil && !r.hasValue {
-		return nil, fmt.Errorf("the result for %q has no value: only a get and an increment have a value", r.Key)
+		return nil, errors.New("the result has no value: only a get and an increment have a value")
 	}
 	return r.value, r.Err
 }
@@ -49,7 +51,7 @@ func (r Result) Sum() (int64, error) {
 	}
 	sum, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil { // the error of ParseInt would quote the value, which may be secret
-		return 0, fmt.Errorf("the value of %q is not a number: %w", r.Key, errors.Unwrap(err))
+		return 0, fmt.Errorf("the value is not a number: %w", errors.Unwrap(err))
 	}
 	return sum, nil
 }
@@ -58,11 +60,40 @@ func (r Result) Sum() (int64, error) {
 func (r Result) String() string {
 	switch {
 	case r.Err != nil:
-		return r.Err.Error()
+		return fmt.Sprintf("%q: %v", r.Key, r.Err)
 	case r.hasValue:
 		return Item{Key: r.Key, Value: r.value, Revision: r.Revision}.String()
 	}
 	return fmt.Sprintf("%q: %s (revision %d)", r.Key, r.Outcome, r.Revision)
+}
+
+// MarshalJSON writes the key, the outcome, and either the error or the revision and the value. Like
+// Item.MarshalJSON, it uses key_base64 and value_base64 for bytes that are not valid UTF-8.
+func (r Result) MarshalJSON() ([]byte, error) {
+	form := struct {
+		Key         *string      `json:"key,omitempty"`
+		KeyBase64   []byte       `json:"key_base64,omitempty"`
+		Outcome     wire.Outcome `json:"outcome"`
+		Error       string       `json:"error,omitempty"`
+		Revision    uint64       `json:"revision,omitempty"`
+		Value       *string      `json:"value,omitempty"`
+		ValueBase64 []byte       `json:"value_base64,omitempty"`
+	}{Outcome: r.Outcome, Revision: r.Revision}
+	form.Key, form.KeyBase64 = textOrBytes(r.Key)
+	if r.hasValue {
+		form.Value, form.ValueBase64 = textOrBytes(string(r.value))
+	}
+	if r.Err != nil {
+		form.Error = r.Err.Error()
+	}
+	return json.Marshal(form)
+}
+
+func textOrBytes(data string) (*string, []byte) {
+	if utf8.ValidString(data) {
+		return &data, nil
+	}
+	return nil, []byte(data)
 }
 
 // resultOf converts the line that answers an operation. If that line has not arrived, its Status is

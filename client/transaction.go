@@ -48,7 +48,7 @@ func (c *Client) Transact(ctx context.Context, t Transaction, list ...Option) (T
 	if invalid != nil {
 		return TransactionResult{}, invalid
 	}
-	reply, failure := c.sendTransaction(ctx, request, c.optionsOf(list))
+	reply, failure := c.sendTransaction(ctx, request, givenOptions(list))
 	if failure != nil {
 		return TransactionResult{}, failure
 	}
@@ -94,6 +94,16 @@ func (t Transaction) request() (request wire.TransactionRequest, invalid *Error)
 		request.Else = append(request.Else, operation.line)
 	}
 	return request, nil
+}
+
+// MarshalJSON writes the transaction in the format of the HTTP API. It fails if an operation is
+// invalid.
+func (t Transaction) MarshalJSON() ([]byte, error) {
+	request, invalid := t.request()
+	if invalid != nil {
+		return nil, invalid
+	}
+	return json.Marshal(request)
 }
 
 // UnmarshalJSON reads a transaction in the format of the HTTP API. It rejects unknown fields.

@@ -120,7 +120,8 @@ export interface ReadOptions extends Abortable {
 /** The retries of one call are safe without these options. Give at most one of them. */
 export interface WriteIdentity {
   /**
-   * Makes a write run at most once even if several calls or processes send it within two minutes.
+   * Makes a write run at most once even if several calls or processes send it, for as long as nodes
+   * remember the key: see "Safe retries" in docs/http-api.md of the repository.
    * It has 1 to 255 visible ASCII characters without double quotes.
    */
   idempotencyKey?: string

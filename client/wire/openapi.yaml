@@ -1314,8 +1314,8 @@ components:
         Repeating a request with the same idempotency key returns the first reply and does not execute the request
         again. A different request with the same idempotency key gets 422.
 
-        A shard remembers an idempotency key for 10 minutes. If the token has used up its share of the memory for
-        idempotency keys, a write with a new key gets 429 and is not executed.
+        "Safe retries" in docs/http-api.md says how long a shard remembers an idempotency key. If the token has used up
+        its share of the memory for idempotency keys, a write with a new key gets 429 and is not executed.
       schema: {type: string, minLength: 1, maxLength: 255}
     WriteID:
       name: Kvorum-Write-Id

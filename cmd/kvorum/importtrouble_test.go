@@ -53,8 +53,8 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 }
 
 // TestImportEndsOrWaitsByTheError checks that an import stops at once after an error that retries
-// cannot solve, and that it waits with one explanation if the servers have no space for idempotency
-// keys.
+// cannot solve, and that it waits with one explanation if the servers have no space for new
+// writers.
 func TestImportEndsOrWaitsByTheError(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)

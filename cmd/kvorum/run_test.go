@@ -26,12 +26,12 @@ func TestDataCommandsInASession(t *testing.T) {
 		stderr string // contained
 		code   int
 	}{
-		{"get|user:a", "", "", `get "user:a": 404 not-found: there is no such key`, exitNotMatched},
+		{"get|user:a", "", "", `get: 404 not-found: there is no such key`, exitNotMatched},
 		{
 			"update|user:a|Ada",
 			"",
 			"",
-			`update "user:a": 412 precondition-failed: the key is absent: 'kvorum put' creates it`,
+			`update: 412 precondition-failed: the key is absent: 'kvorum put' creates it`,
 			exitNotMatched,
 		},
 		{"put|user:a|Ada", "", "created user:a at revision 1 (shard 1, node s1n0)\n", "", exitOK},

@@ -154,11 +154,13 @@ func (c *Caller) mayAnything() error {
 	return c.refusal("do anything")
 }
 
+// keysWith describes the keys of a refused request. It does not quote them, because a key may be a
+// secret, and applications write errors to their logs.
 func keysWith(prefix []byte) string {
 	if len(prefix) == 0 {
 		return "all keys"
 	}
-	return kv.Quote(string(prefix))
+	return "keys with this prefix"
 }
 
 func (c *Caller) refusal(what string) error {

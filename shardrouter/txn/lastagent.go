@@ -64,7 +64,7 @@ func commitOf(
 	read := 0
 	for _, p := range others {
 		found := p.applied.Result.Transaction
-		if found == nil || refusedOperation(p.Then, found.Then) != nil || refusedOperation(p.Else, found.Else) != nil {
+		if found == nil || refusedOperation(nil, found.Then) != nil || refusedOperation(nil, found.Else) != nil {
 			return commit, false
 		}
 		if !found.Holds {

@@ -115,9 +115,9 @@ func (t *transaction) notExecuted(result store.Result) (kv.TransactionReply, err
 		return t.replayed(result), nil
 	}
 	if done := result.Transaction; done != nil {
-		err := refusedOperation(t.whole.Then, done.Then)
+		err := refusedOperation(nil, done.Then)
 		if err == nil {
-			err = refusedOperation(t.whole.Else, done.Else)
+			err = refusedOperation(nil, done.Else)
 		}
 		if err != nil {
 			return kv.TransactionReply{}, err
@@ -163,11 +163,17 @@ func (t *transaction) withKnownResults(deciding store.Transaction, prepared []*p
 }
 
 // refusedOperation is the error of the first operation that can't be executed; nil if all can.
-func refusedOperation(list []store.Command, results []store.OperationResult) error {
+// indexes has the index of each operation in the whole transaction, or is nil if the results are
+// those of the whole transaction. The error does not quote the key, which may be a secret.
+func refusedOperation(indexes []int, results []store.OperationResult) error {
 	for i := range results {
 		if code := results[i].Code; code == store.NotANumber || code == store.OutOfRange {
+			index := i
+			if indexes != nil {
+				index = indexes[i]
+			}
 			err := kv.Refusal(results[i].Result)
-			err.Detail = fmt.Sprintf("increment of %s: %s", kv.Quote(string(list[i].Key)), err.Detail)
+			err.Detail = fmt.Sprintf("the increment with index %d: %s", index, err.Detail)
 			return err
 		}
 	}

@@ -187,11 +187,11 @@ func decide(participants []*participant) (store.Decision, error) {
 	}
 	read := 0
 	for _, p := range participants {
-		list, results := p.Then, p.applied.Result.Transaction.Then
+		indexes, results := p.thenAt, p.applied.Result.Transaction.Then
 		if decision == store.ExecuteElse {
-			list, results = p.Else, p.applied.Result.Transaction.Else
+			indexes, results = p.elseAt, p.applied.Result.Transaction.Else
 		}
-		if err := refusedOperation(list, results); err != nil {
+		if err := refusedOperation(indexes, results); err != nil {
 			return 0, err
 		}
 		read += store.ReadBytes(results)

@@ -22,8 +22,8 @@ class Entry {
     checkOptions(description, "{ op: 'get', key: 'a' }")
     const { op, key, value, ...options } = description
     if (op === 'get') refuseUnknown(options, [])
-    if (op !== 'put' && value !== undefined) throw new TypeError('only a put has a value')
     this.operation = new Operation(op, key, options, value)
+    if (op !== 'put' && value !== undefined) throw new TypeError('only a put has a value')
     this.outcome = new Outcome(this.operation)
   }
 

@@ -117,6 +117,7 @@ export class Client {
 
   /** @type {Api['lock']} */
   async lock(name, work, options = {}) {
+    if (typeof work !== 'function') throw new TypeError('give a function, as in lock(name, async lock => {}, options)')
     checkOptions(options, '{ ttlMs: 5000 }')
     return this.#locks.run(name, work, options)
   }

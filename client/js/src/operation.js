@@ -1,12 +1,4 @@
-import {
-  consistencyQuery,
-  copyOf,
-  formatQuery,
-  formatValue,
-  percentEncode,
-  stringifyFields,
-  toBytes,
-} from './encoding.js'
+import { consistencyQuery, copyOf, formatQuery, percentEncode, stringifyFields, toBytes } from './encoding.js'
 import { Item } from './item.js'
 import { CHECKS, EXPIRIES, checkCondition, checkIdentity, refuseMissing, refuseUnknown } from './options.js'
 
@@ -104,7 +96,9 @@ function normalize({ ifAbsent, ifPresent, ifRevision, ttlMs, expiresAt, by, min,
   for (const [name, value] of Object.entries(integers)) {
     if (value === undefined) continue
     if (typeof value !== 'number' && typeof value !== 'bigint') throw new TypeError(`${name} must be a number`)
-    formatValue(value) // throws unless it is a safe integer
+    if (typeof value === 'number' && !Number.isSafeInteger(value)) {
+      throw new RangeError(`${name} is no safe integer: round it, or use a bigint`)
+    }
   }
   if (ttlMs < 1) throw new RangeError('ttlMs must be at least 1')
   if (expiresAt !== undefined && !(expiresAt instanceof Date)) throw new TypeError('expiresAt must be a Date')

@@ -41,7 +41,11 @@ def to_bytes(data: Data) -> bytes:
 
 
 def seconds(duration: Duration) -> float:
-    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    if isinstance(duration, (int, float)):
+        return duration
+    raise TypeError(f"a duration is a timedelta or a number of seconds, not {type(duration).__name__}")
 
 
 def milliseconds(duration: Duration) -> float:
@@ -58,8 +62,8 @@ def consistency(max_stale: Duration | None) -> dict[str, str]:
     """Return the query parameters of a read."""
     if max_stale is None:
         return {}
-    if seconds(max_stale) < 0:
-        raise ValueError("max_stale must not be negative")
+    if seconds(max_stale) <= 0:
+        raise ValueError("max_stale must be above 0: leave it out for a linearizable read")
     limit = math.floor(milliseconds(max_stale))
     return {"consistency": "bounded", "max_stale": f"{limit}ms"} if limit else {}
 

@@ -103,6 +103,8 @@ class Checked:
     """An operation whose fields have been checked and converted for the HTTP API."""
 
     def __init__(self, operation: Operation) -> None:
+        if not isinstance(operation, Operation):
+            raise TypeError(f"an operation is a Get, Put, Delete, Expire or Increment, not {type(operation).__name__}")
         self.op = operation._op
         self.key = to_bytes(operation.key)
         self.value = to_bytes(operation.value) if isinstance(operation, Put) else b""
