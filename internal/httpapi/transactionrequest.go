@@ -1,9 +1,12 @@
 package httpapi
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"math"
 	"net/http"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -38,8 +41,6 @@ func readTransaction(
 	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil {
 		return t, err
 	}
-	sum := sha256.Sum256(body)
-	t.Hash = sum[:8]
 	if !wire.ValidText(body) {
 		return t, wire.Invalid(
 			"the body is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
@@ -49,7 +50,41 @@ func readTransaction(
 		return t, wire.Invalid(`the transaction is not understood: %v; `+
 			`write it like {"compare":[{"key":"a","revision":7}],"then":[{"op":"put","key":"a","value":"1"}]}`, err)
 	}
-	return t, parseTransaction(&t, request, maxValue)
+	if err := parseTransaction(&t, request, maxValue); err != nil {
+		return t, err
+	}
+	t.Hash = hashTransaction(&t)
+	return t, nil
+}
+
+// hashTransaction returns the hash by which a shard recognizes a repetition. It covers the meaning
+// of the transaction and not its text, because another program may send the repetition. What it
+// hashes is part of the format, because shards store a fingerprint of the hash.
+func hashTransaction(t *kv.Transaction) []byte {
+	hash := sha256.New()
+	var buffer []byte
+	add := func(key, value []byte, numbers ...uint64) {
+		buffer = buffer[:0]
+		for _, n := range append(numbers, uint64(len(key)), uint64(len(value))) {
+			buffer = binary.BigEndian.AppendUint64(buffer, n)
+		}
+		hash.Write(buffer)
+		hash.Write(key)
+		hash.Write(value)
+	}
+	add(nil, nil, uint64(len(t.Compare)), uint64(len(t.Then)), uint64(len(t.Else)))
+	for _, c := range t.Compare {
+		add(c.Key, c.Value, uint64(c.Kind), uint64(c.Revision), uint64(c.Number))
+	}
+	for _, operations := range [][]kv.Request{t.Then, t.Else} {
+		for i := range operations {
+			c := operations[i].Command()
+			bounds := cmp.Or(c.Bounds, &store.Bounds{Min: math.MinInt64, Max: math.MaxInt64})
+			add(c.Key, c.Value,
+				uint64(c.Kind), c.TTL, c.Deadline, uint64(c.Step), uint64(bounds.Min), uint64(bounds.Max))
+		}
+	}
+	return hash.Sum(nil)[:8]
 }
 
 func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxValue int64) error {
@@ -72,7 +107,7 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 		to   *[]kv.Request
 	}{{request.Then, &t.Then}, {request.Else, &t.Else}} {
 		seen := map[string]bool{}
-		for _, op := range list.from {
+		for i, op := range list.from {
 			req, err := batchRequest(op, maxValue)
 			if err != nil {
 				return err
@@ -82,8 +117,8 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 					"use compare, and the header Idempotency-Key or Kvorum-Write-Id")
 			}
 			if seen[string(op.Key)] {
-				return wire.Invalid("key %s is in one list twice: each key can have one operation",
-					kv.Quote(string(op.Key)))
+				return wire.Invalid("the key of the operation with index %d is in one list twice: "+
+					"each key can have one operation", i)
 			}
 			seen[string(op.Key)] = true
 			*list.to = append(*list.to, req)

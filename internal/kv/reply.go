@@ -190,7 +190,8 @@ func writeDetail(req *Request, result store.Result) string {
 		return "the users of this token have used up their share of the shard's memory for idempotency keys: " +
 			"wait until older keys expire, or use write ids, as the client libraries do by default"
 	case store.WriteIDReused:
-		return "this writer has used the same number for another request: send the write again with a new writer"
+		return "this writer has used the same number for another request: a repetition must be the same as the " +
+			"first request, and any other write needs a new writer"
 	case store.WriteIDPassed:
 		return "a write of this writer with a higher number was executed, so the result of this write is not kept: " +
 			"read the key"

@@ -13,7 +13,7 @@ type Transaction struct {
 	Then, Else []Request
 
 	Retry
-	Hash []byte // hash of the request body, used to recognize a repetition
+	Hash []byte // hash of the comparisons and operations, used to recognize a repetition
 
 	// NoLocks says that the caller may not make writes of these keys wait. It requires OnlyReads.
 	NoLocks bool

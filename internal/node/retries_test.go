@@ -108,7 +108,7 @@ func TestFloodOfRetriesHarmsOnlyItsOwnToken(t *testing.T) {
 }
 
 // Each process that writes once leaves a writer behind. All of them write the same key here.
-func TestDefaultMemoryHoldsTheWritersOfManyProcesses(t *testing.T) {
+func TestLargestDefaultMemoryHoldsTheWritersOfManyProcesses(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newCluster(t, inMemory(1, node.Config{ShardCount: 3, IdempotencyBytes: node.MaxIdempotencyBytes}))
 		const processes = 100_000
@@ -144,12 +144,24 @@ func TestRepeatedTransactionReturnsItsSums(t *testing.T) {
 			body := `{"compare":[{"key":"a","less":0}],"else":[{"op":"increment","key":"a"},` +
 				`{"op":"increment","key":"` + test.other + `","by":5}]}`
 			c.sendTo(router.APIAddress(), "POST", "/v1/txn", body, header)
-			again := c.sendTo(router.APIAddress(), "POST", "/v1/txn", body, header)
+			// Another program may write the same transaction differently.
+			reworded := " " + strings.Replace(body, `"key":"a"}`, `"by":1,"key":"a"}`, 1)
+			again := c.sendTo(router.APIAddress(), "POST", "/v1/txn", reworded, header)
 			for _, want := range []string{
 				`"succeeded":false`, `"replayed":true`, fmt.Sprintf(`"value":"%d"},{"index":1`, i+1), test.want,
 			} {
 				if !strings.Contains(again, want) {
 					t.Errorf("the repetition of transaction %d lacks %s: %s", i, want, again)
+				}
+			}
+			for _, change := range [][2]string{
+				{`"by":5`, `"by":6`}, {`"by":5`, `"by":5,"max":99`}, {`"by":5`, `"by":5,"ttl_ms":5000`},
+				{`"less":0`, `"less":-1`}, {`"less"`, `"greater"`}, {`"else"`, `"then"`},
+			} {
+				other := strings.Replace(body, change[0], change[1], 1)
+				reply := c.sendTo(router.APIAddress(), "POST", "/v1/txn", other, header)
+				if !strings.Contains(reply, string(wire.CodeWriteIDReused)) {
+					t.Errorf("transaction %d with %s: %s", i, change[1], reply)
 				}
 			}
 		}
