@@ -10,6 +10,7 @@ const (
 	prefaceBytes      = 24
 	frameHeaderBytes  = 9
 	frameHeaders      = 0x1
+	frameReset        = 0x3
 	frameContinuation = 0x9
 	flagEndHeaders    = 0x4
 )
@@ -24,8 +25,12 @@ type frameScanner struct {
 	inHead     bool // a head has begun and is not complete
 	isLarge    bool // the last head has more than one frame, or more than smallHeadBytes
 	isTrailers bool // the last head belongs to a stream that had begun before
+	// followsReset means that the client had reset the previous stream when the last head began.
+	followsReset bool
+	frames       int // the number of frames that have begun
 
-	lastStream uint32
+	lastStream  uint32
+	isLastReset bool // the client has reset lastStream
 
 	preface int // bytes of the connection preface so far
 	header  [frameHeaderBytes]byte
@@ -59,8 +64,13 @@ func (s *frameScanner) scan(piece []byte) {
 
 func (s *frameScanner) beginFrame() {
 	s.payload = int(s.header[0])<<16 | int(s.header[1])<<8 | int(s.header[2])
-	if s.header[3] == frameHeaders {
-		stream := binary.BigEndian.Uint32(s.header[5:]) & math.MaxInt32
+	s.frames++
+	stream := binary.BigEndian.Uint32(s.header[5:]) & math.MaxInt32
+	switch s.header[3] {
+	case frameReset:
+		s.isLastReset = s.isLastReset || stream == s.lastStream
+	case frameHeaders:
+		s.followsReset, s.isLastReset = s.isLastReset, false
 		s.inHead = true
 		s.isLarge = s.payload > smallHeadBytes || !s.endsHead()
 		s.isTrailers = stream <= s.lastStream

@@ -2,15 +2,18 @@ package httpserver
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -106,6 +109,56 @@ func TestResetStreamsCountUntilTheirHandlersReturn(t *testing.T) {
 	if got := c.await(frameData, 401); !strings.Contains(got, string(wire.CodeOverloaded)) || running.Load() > 40 {
 		t.Errorf("%d handlers run, and the next request got %q", running.Load(), got)
 	}
+}
+
+// net/http never starts the handler of a request that was reset while the request was queued.
+func TestResetOfAQueuedRequestKeepsTheConnection(t *testing.T) {
+	var running atomic.Int64
+	release := make(chan struct{})
+	stubborn := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		running.Add(1)
+		<-release
+		_, _ = io.WriteString(w, "served")
+	})
+	c := dialHTTP2(t, serveTLS(t, Options{Handler: stubborn}), openWindow)
+	const cancel, last = 8, 2*maxStreams + 3
+	for stream := uint32(1); stream < last; stream += 2 {
+		c.get(stream, "/")
+		c.send(frameReset, 0, stream, []byte{0, 0, 0, cancel})
+	}
+	c.send(framePing, 0, 0, make([]byte, 8))
+	c.await(framePing, 0) // net/http has now seen all resets
+	awaitCondition(t, "all handlers run", func() bool { return running.Load() == maxStreams })
+	close(release)
+	c.get(last, "/")
+	if got := c.await(frameData, last); got != "served" {
+		t.Errorf("the next request got %q", got)
+	}
+}
+
+func TestFramesAreNotReadWhileTheirRepliesWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := net.Pipe()
+		defer client.Close()
+		c := newHTTP2Conn(&conn{Conn: server})
+		c.writing <- struct{}{}
+		ping := append([]byte{0, 0, 8, framePing, 0, 0, 0, 0, 0}, make([]byte, 8)...)
+		go client.Write(append(make([]byte, prefaceBytes), bytes.Repeat(ping, 10*maxFramesPerWrite)...))
+		go func() {
+			for err := error(nil); err == nil; {
+				_, err = c.Read(make([]byte, frameHeaderBytes))
+			}
+		}()
+		synctest.Wait()
+		if c.frames.frames != maxFramesPerWrite {
+			t.Errorf("%d frames were read during a write", c.frames.frames)
+		}
+		<-c.writing
+		synctest.Wait()
+		if c.frames.frames != 10*maxFramesPerWrite {
+			t.Errorf("%d frames were read after the write", c.frames.frames)
+		}
+	})
 }
 
 func TestOnlySomeConnectionsGetHTTP2(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // Frames and flags that only the tests need.
 const (
 	frameData     = 0x0
-	frameReset    = 0x3
+	framePing     = 0x6
 	frameSettings = 0x4
 	frameGoAway   = 0x7
 	flagEndStream = 0x1

@@ -22,6 +22,8 @@ const (
 func withStreamLimits(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*http2Conn)
+		c.handlers.Add(1)
+		defer c.handlers.Add(-1)
 		c.finishHead()
 		s := newStream(w, r, c.conn)
 		defer s.end()
