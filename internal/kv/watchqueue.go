@@ -82,11 +82,15 @@ func (q *WatchQueue) push(update WatchUpdate, copied int64) {
 	if q.mu.ended {
 		return
 	}
+	// The limit applies to the earlier changes. A single change may be larger than the limit, and
+	// the position that follows that change must not end the queue either.
+	isFull := len(q.mu.updates) >= maxQueuedUpdates
 	if update.Change != nil {
+		isFull = isFull || q.mu.bytes > maxQueuedBytes
 		q.mu.bytes += update.Change.bytes()
 	}
 	switch {
-	case q.mu.started && (len(q.mu.updates) >= maxQueuedUpdates || q.mu.bytes > maxQueuedBytes):
+	case q.mu.started && isFull:
 		update = WatchUpdate{
 			Err: wire.Errorf(wire.CodeWatchSlow,
 				"the changes were read too slowly, and too many are queued: resume the watch after the last event id"),
