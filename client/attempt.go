@@ -30,6 +30,7 @@ type request struct {
 	idempotencyKey string
 	// repeatable means that the request may be sent again even if an earlier attempt took effect.
 	repeatable bool
+	mayDropID  bool // the write id is from the pool; see isRefusedForItsWriter
 	needsBody  bool // a write whose result is in the body of the reply, such as the sum of an increment
 	// longReply marks a long stream. Once its reply has begun, failover does not cancel it, but
 	// Config.AttemptTimeout still applies

@@ -68,24 +68,65 @@ func (c *Client) sendBatch(ctx context.Context, b *batch, o options) *Error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	keysDiffer := haveDifferentKeys(operations)
-	if keysDiffer && c.config.needsWriteIDs() {
-		if err := b.takeWriteIDs(ctx, &c.writers); err != nil {
-			return b.finalError(o, noWriter(name, "", err))
-		}
-		defer b.releaseWriteIDs(&c.writers)
+	if !haveDifferentKeys(operations) || !c.config.needsWriteIDs() {
+		return b.finalError(o, c.exchangeBatch(ctx, b))
 	}
+	pool := c.writers.of(lane{operation: name, write: true, shard: unknownShard})
+	if err := b.takeWriteIDs(ctx, pool); err != nil {
+		return b.finalError(o, noWriter(name, "", err))
+	}
+	failure := c.exchangeBatch(ctx, b)
+	b.releaseWriteIDs(pool)
+	if failure == nil {
+		failure = c.resendWithoutIDs(ctx, b)
+	}
+	return b.finalError(o, failure)
+}
+
+// resendWithoutIDs executes the writes of b for which isRefusedForItsWriter holds.
+func (c *Client) resendWithoutIDs(ctx context.Context, b *batch) *Error {
+	var positions []int
+	var refused []wire.BatchOperation
+	for _, i := range b.pooled {
+		if result := &b.results[i]; isRefusedForItsWriter(result.Outcome, codeOf(result)) {
+			positions, refused = append(positions, i), append(refused, b.given[i])
+		}
+	}
+	if len(refused) == 0 {
+		return nil
+	}
+	rest := newBatch(refused)
+	failure := c.exchangeBatch(ctx, rest)
+	for n, i := range positions {
+		b.operations[i], b.results[i] = refused[n], rest.results[n]
+	}
+	if failure != nil {
+		failure.Outcome = wire.Unknown // other operations of the batch may have been applied
+	}
+	return failure
+}
+
+// exchangeBatch sends b.operations until a complete reply arrives, or no retry is allowed.
+func (c *Client) exchangeBatch(ctx context.Context, b *batch) *Error {
 	body, err := encodeBatch(b.operations)
 	if err != nil {
-		return refuse(name, "", wire.CodeInvalidRequest, err.Error())
+		return refuse("batch", "", wire.CodeInvalidRequest, err.Error())
 	}
-	r := batchRequest(body, writes(operations))
-	r.repeatable = keysDiffer && !slices.ContainsFunc(b.operations, isUnidentifiedWrite)
-	r.firstKey = string(operations[0].Key)
+	r := batchRequest(body, writes(b.operations))
+	r.repeatable = !slices.ContainsFunc(b.operations, isUnidentifiedWrite) && haveDifferentKeys(b.operations)
+	r.firstKey = string(b.operations[0].Key)
 	r.consume, r.unknown = b.consume, b.missing
 	r.failedInBody = func() bool { return slices.ContainsFunc(b.results, hasEndpointFailure) }
 	_, failure := c.doUnbounded(ctx, r)
-	return b.finalError(o, failure)
+	return failure
+}
+
+// codeOf returns the code of a result's problem, or "".
+func codeOf(result *wire.BatchResult) wire.Code {
+	if result.Problem == nil {
+		return ""
+	}
+	return result.Problem.Code
 }
 
 func hasEndpointFailure(result wire.BatchResult) bool {
@@ -168,11 +209,7 @@ func (b *batch) takeWriteIDs(ctx context.Context, pool *writerPool) error {
 
 func (b *batch) releaseWriteIDs(pool *writerPool) {
 	for _, i := range slices.Backward(b.pooled) { // backward, so that the next batch takes them in the same order
-		var code wire.Code
-		if problem := b.results[i].Problem; problem != nil {
-			code = problem.Code
-		}
-		pool.release(b.operations[i].WriteID, b.results[i].Outcome, code)
+		pool.release(b.operations[i].WriteID, b.results[i].Outcome, codeOf(&b.results[i]))
 	}
 }
 

@@ -110,7 +110,7 @@ type Client struct {
 	routes   routes
 	batcher  batcher
 	sender   sender
-	writers  writerPool
+	writers  writerPools
 }
 
 // New checks config and makes a Client. It does not connect.

@@ -269,6 +269,9 @@ func (r *request) repeatableAfter(e *Error, mayBeApplied bool) bool {
 	if r.write && mayBeApplied && !r.repeatable {
 		return false
 	}
+	if r.mayDropID && !mayBeApplied && e.Code == wire.CodeTooManyWriters {
+		return false // doWrite sends the write without its id instead
+	}
 	if e.Status == 0 || e.Status/100 == 2 { // the reply was missing or truncated
 		return !errors.Is(e.Err, errNotKvorum) && !errors.Is(e.Err, ErrClosed)
 	}

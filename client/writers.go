@@ -10,10 +10,29 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 )
 
-// maxWriters limits the writers that a client uses at once, and so the memory that the client takes
-// in each shard. It is twice the largest batch, so that a batch does not have to wait for all other
-// writes.
+// maxWriters limits the writers of one pool that are in use at once, and so the memory that a burst
+// takes in a shard. It is twice the largest batch, so that a batch does not have to wait for all
+// other batches.
 const maxWriters = 2 * wire.MaxBatchOperations
+
+// writerPools has a pool for each operation and shard. With a single pool, writes that wait for a
+// failed shard could take all writers, and so prevent the renewal of a lock in another shard.
+type writerPools struct {
+	mu     sync.Mutex
+	byLane map[lane]*writerPool // these lanes have no address, because a write may go to any endpoint
+}
+
+func (p *writerPools) of(l lane) *writerPool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byLane == nil {
+		p.byLane = map[lane]*writerPool{}
+	}
+	if p.byLane[l] == nil {
+		p.byLane[l] = &writerPool{}
+	}
+	return p.byLane[l]
+}
 
 // writerPool gives out write ids. It is safe for concurrent use, and its zero value is ready for
 // use. DESIGN.md has the rules.
@@ -100,6 +119,7 @@ func (p *writerPool) release(id wire.WriteID, outcome wire.Outcome, code wire.Co
 	switch {
 	case code == wire.CodeWriteIDReused || code == wire.CodeWriteIDPassed:
 		p.idle = nil // this process has a clone, which has the same idle writers
+	case code == wire.CodeTooManyWriters: // the shard does not know this writer, but may know the idle writers
 	case outcome != wire.Unknown:
 		p.idle = append(p.idle, id)
 	}
@@ -138,23 +158,37 @@ func (c *Client) doWrite(ctx context.Context, r *request, o options) (*reply, *E
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
+	pool := c.writers.of(laneOf(r, "", c.routes.table.current.Load()))
+	r.mayDropID = true
 	for {
 		var ids [1]wire.WriteID
-		if err := c.writers.take(ctx, ids[:]); err != nil {
+		if err := pool.take(ctx, ids[:]); err != nil {
 			return nil, noWriter(r.operation, r.key, err)
 		}
 		r.identify(ids[0], "")
 		answer, failure := c.doUnbounded(ctx, r)
 		if failure == nil {
-			c.writers.release(ids[0], wire.Applied, "")
+			pool.release(ids[0], wire.Applied, "")
 			return answer, nil
 		}
-		c.writers.release(ids[0], failure.Outcome, failure.Code)
+		pool.release(ids[0], failure.Outcome, failure.Code)
+		if isRefusedForItsWriter(failure.Outcome, failure.Code) {
+			r.identify(wire.WriteID{}, "")
+			r.repeatable = false
+			return c.doUnbounded(ctx, r)
+		}
 		if !failure.needsNewWriter() {
 			failure.WriteID = ids[0]
 			return nil, failure
 		}
 	}
+}
+
+// isRefusedForItsWriter reports whether a shard has no memory for a new writer, and no attempt of
+// the write was applied. The client then sends the write without an id. Such a write is still
+// executed at most once, because the client does not repeat it after a lost reply.
+func isRefusedForItsWriter(outcome wire.Outcome, code wire.Code) bool {
+	return outcome == wire.NotApplied && code == wire.CodeTooManyWriters
 }
 
 // needsNewWriter reports whether a clone of this process has used the writer, and no attempt of the

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
 )
@@ -65,6 +66,48 @@ func TestWritersAreReusedOnlyAfterADefiniteOutcome(t *testing.T) {
 				t.Errorf("sent %v, want %v", got, test.want)
 			}
 		})
+	}
+}
+
+func TestWriteWithoutMemoryForItsWriterIsSentOnceWithoutAnID(t *testing.T) {
+	type steps = []http.HandlerFunc
+	full := problem(wire.CodeTooManyWriters)
+	for name, test := range map[string]struct {
+		steps steps
+		err   error
+		hasID []bool // for each request
+	}{
+		"applied":                    {steps{full}, nil, []bool{true, false}},
+		"lost reply":                 {steps{full, hangUp}, ErrUnknownOutcome, []bool{true, false}},
+		"refusal after a lost reply": {steps{hangUp, full}, nil, []bool{true, true, true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, s := serve(t, nil, append(test.steps, done(200))...)
+			err := put(testContext(t), c)
+			var hasID []bool
+			for _, r := range s.requests() {
+				hasID = append(hasID, r.header.Get(wire.HeaderWriteID) != "")
+			}
+			if !errors.Is(err, test.err) || !slices.Equal(hasID, test.hasID) {
+				t.Errorf("got %v, and the requests had ids: %v", err, hasID)
+			}
+		})
+	}
+}
+
+func TestWritesOfOneLaneDoNotTakeTheWritersOfOthers(t *testing.T) {
+	c, _ := serve(t, nil, done(200))
+	puts := c.writers.of(lane{operation: "put", write: true, shard: unknownShard})
+	if err := puts.take(t.Context(), make([]wire.WriteID, maxWriters)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.SetExpiry(testContext(t), "lock", time.Minute); err != nil {
+		t.Error(err)
+	}
+	impatient, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if err := put(impatient, c); !errors.Is(err, ErrNotApplied) {
+		t.Errorf("a put without a free writer: %v", err)
 	}
 }
 

@@ -61,6 +61,9 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 	results, err := l.client.Batch(ctx, operations, client.OnlyThisCall())
 	for i, result := range results {
 		key := keys[i]
+		if lacksWriter(result.Err) {
+			result = l.renewWithoutID(ctx, key)
+		}
 		switch {
 		case result.Outcome == wire.Applied:
 			l.keys[key].revision, l.keys[key].unknown = result.Revision, false
@@ -72,4 +75,16 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 		}
 	}
 	return lost, err
+}
+
+func lacksWriter(err error) bool {
+	var failure *client.Error
+	return errors.As(err, &failure) && failure.Code == wire.CodeTooManyWriters
+}
+
+// renewWithoutID renews a key whose shard has no memory for the key's writer. If the reply is lost,
+// the lease cannot learn the new revision, and the next renewal reports the key as lost.
+func (l *Lease) renewWithoutID(ctx context.Context, key string) client.Result {
+	written, err := l.client.SetExpiry(ctx, key, l.ttl, client.IfRevision(l.keys[key].revision))
+	return client.Result{Key: key, Outcome: client.OutcomeOf(err), Err: err, Revision: written.Revision}
 }

@@ -175,20 +175,22 @@ func (id *givenWriteID) UnmarshalText(text []byte) error {
 	return err
 }
 
-// options returns the options of the command's write. Without a flag the write gets a new write id,
-// so that it can be repeated even after --attempts=1.
-func (r repeating) options() []client.Option {
+// options returns the options of the command's write. attempts is the value of --attempts, or nil.
+func (r repeating) options(attempts *int) []client.Option {
 	switch id := wire.WriteID(r.WriteID); {
 	case !id.IsZero():
 		return []client.Option{client.WriteID(id)}
 	case r.IdempotencyKey != "":
 		return []client.Option{client.IdempotencyKey(string(r.IdempotencyKey))}
+	case attempts != nil && *attempts == 1:
+		// A client that never retries sends no write id, but the user may want to repeat the write.
+		return []client.Option{client.WriteID(client.NextWriteID(wire.WriteID{})), client.OnlyThisCall()}
 	}
-	return []client.Option{client.WriteID(client.NextWriteID(wire.WriteID{})), client.OnlyThisCall()}
+	return nil
 }
 
-func (w writing) options() []client.Option {
-	list := w.repeating.options()
+func (w writing) options(attempts *int) []client.Option {
+	list := w.repeating.options(attempts)
 	if w.IfRevision != nil {
 		list = append(list, client.IfRevision(*w.IfRevision))
 	}

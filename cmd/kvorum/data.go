@@ -23,7 +23,7 @@ type putCmd struct {
 
 // Run stores a value.
 func (c *putCmd) Run(p *program) error {
-	options := append(c.writing.options(), c.expiring.options()...)
+	options := append(c.writing.options(c.Attempts), c.expiring.options()...)
 	switch {
 	case c.IfRevision != nil && (c.IfAbsent || c.IfPresent):
 		return cli.Usagef("give one of --if-revision, --if-absent and --if-present")
@@ -45,7 +45,7 @@ type updateCmd struct {
 // Run replaces a value.
 func (c *updateCmd) Run(p *program) error {
 	err := c.store(p, c.valueArgument,
-		slices.Concat([]client.Option{client.IfPresent()}, c.writing.options(), c.expiring.options()))
+		slices.Concat([]client.Option{client.IfPresent()}, c.writing.options(c.Attempts), c.expiring.options()))
 	var failure *client.Error
 	if errors.As(err, &failure) {
 		failure.Operation = "update" // the client library reports the operation as "put"

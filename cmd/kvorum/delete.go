@@ -37,7 +37,7 @@ func (c *deleteCmd) Run(p *program) error {
 	if c.Prefix != "" {
 		return deletePrefix(p, kv, key)
 	}
-	written, err := kv.Delete(p.ctx, key, c.options()...)
+	written, err := kv.Delete(p.ctx, key, c.options(c.Attempts)...)
 	if err != nil {
 		return err
 	}

@@ -73,9 +73,9 @@ func (c *expireCmd) Run(p *program) error {
 	defer kv.Close()
 	var written client.Written
 	if c.When.deadline.IsZero() {
-		written, err = kv.SetExpiry(p.ctx, key, c.When.ttl, c.options()...)
+		written, err = kv.SetExpiry(p.ctx, key, c.When.ttl, c.options(c.Attempts)...)
 	} else {
-		written, err = kv.SetDeadline(p.ctx, key, c.When.deadline, c.options()...)
+		written, err = kv.SetDeadline(p.ctx, key, c.When.deadline, c.options(c.Attempts)...)
 	}
 	if err != nil {
 		return err

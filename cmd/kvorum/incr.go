@@ -45,7 +45,7 @@ func (c *incrCmd) Run(p *program) error {
 }
 
 func (c *incrCmd) options() []client.Option {
-	list := append(c.writing.options(), c.expiring.options()...)
+	list := append(c.writing.options(c.Attempts), c.expiring.options()...)
 	if c.Min != nil {
 		list = append(list, client.Min(int64(*c.Min)))
 	}

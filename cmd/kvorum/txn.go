@@ -43,7 +43,7 @@ func (c *txnCmd) Run(p *program) error {
 		return err
 	}
 	defer kv.Close()
-	reply, err := kv.Transact(p.ctx, transaction, c.options()...)
+	reply, err := kv.Transact(p.ctx, transaction, c.options(c.Attempts)...)
 	if err != nil {
 		return err
 	}

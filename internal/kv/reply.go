@@ -199,7 +199,7 @@ func writeDetail(req *Request, result store.Result) string {
 		return "the previous write of this writer in the batch was not executed: send both writes again, in order"
 	case store.WritersFull:
 		return "the users of this token have used up their share of the shard's memory for writers: wait until " +
-			"unused writers expire, and let each process keep one client instead of creating one for each write"
+			"unused writers expire, or send a write that is not a repetition without a write id"
 	case store.RestoreConflict:
 		return "other data was written to this part of the cluster after the restore began: " +
 			"restore into a new cluster, and let nobody write to it meanwhile"

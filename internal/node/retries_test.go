@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/lease"
+	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/node"
@@ -107,6 +109,39 @@ func TestFloodOfRetriesHarmsOnlyItsOwnToken(t *testing.T) {
 	}
 }
 
+func TestClientsGoOnWhenThereIsNoMemoryForWriters(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newCluster(t, inMemory(1, node.Config{IdempotencyBytes: 16 << 10}))
+		ctx, begun := t.Context(), time.Now()
+		var operations []client.Op
+		for i := range 1000 {
+			operations = append(operations, client.OpIncrement(fmt.Sprint("n", i), 1))
+		}
+		results, err := c.client.Batch(ctx, operations)
+		c.must(err)
+		for _, result := range results {
+			if sum, err := result.Sum(); sum != 1 {
+				t.Fatalf("%s has the sum %d: %v", result.Key, sum, err)
+			}
+		}
+		done, err := c.client.Transact(ctx, client.Transaction{Then: operations[:4]})
+		c.must(err)
+		if sum, err := done.Results[3].Sum(); sum != 2 {
+			t.Errorf("the transaction has the sum %d: %v", sum, err)
+		}
+		held, err := lock.Acquire(ctx, c.client, "report", lock.Options{})
+		c.must(err)
+		c.must(held.Release(ctx))
+		granted, err := lease.Grant(ctx, c.client, "worker:", time.Minute)
+		c.must(err)
+		c.must(granted.Put(ctx, "worker:1", nil))
+		c.must(granted.KeepAlive(ctx))
+		if took := time.Since(begun); took > 5*time.Second {
+			t.Errorf("the calls took %v", took)
+		}
+	})
+}
+
 // Each process that writes once leaves a writer behind. All of them write the same key here.
 func TestLargestDefaultMemoryHoldsTheWritersOfManyProcesses(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
@@ -130,40 +165,47 @@ func TestLargestDefaultMemoryHoldsTheWritersOfManyProcesses(t *testing.T) {
 }
 
 func TestRepeatedTransactionReturnsItsSums(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		c := newCluster(t, inMemory(1, node.Config{}))
-		router := c.AddReadyRouter()
-		// The first transaction across shards uses two-phase commit, and the second one last-agent
-		// commit. The keys a and c are in one shard, and b is in the other.
-		for i, test := range []struct{ other, want string }{
-			{"b", `"outcome":"applied","value":"5"}`},
-			{"b", `"outcome":"applied","value":"10"}`},
-			{"c", `"outcome":"applied","revision":4,"value":"5"}`},
-		} {
-			header := http.Header{wire.HeaderWriteID: {wire.WriteID{Writer: 1, Number: uint64(i + 1)}.String()}}
-			body := `{"compare":[{"key":"a","less":0}],"else":[{"op":"increment","key":"a"},` +
-				`{"op":"increment","key":"` + test.other + `","by":5}]}`
-			c.sendTo(router.APIAddress(), "POST", "/v1/txn", body, header)
-			// Another program may write the same transaction differently.
-			reworded := " " + strings.Replace(body, `"key":"a"}`, `"by":1,"key":"a"}`, 1)
-			again := c.sendTo(router.APIAddress(), "POST", "/v1/txn", reworded, header)
-			for _, want := range []string{
-				`"succeeded":false`, `"replayed":true`, fmt.Sprintf(`"value":"%d"},{"index":1`, i+1), test.want,
+	for _, branch := range []struct{ name, comparison, succeeded string }{
+		{"then", `"less":9`, "true"},
+		{"else", `"less":0`, "false"},
+	} {
+		memnet.Run(t, branch.name, func(t *testing.T) {
+			c := newCluster(t, inMemory(1, node.Config{}))
+			router := c.AddReadyRouter()
+			// The first transaction across shards uses two-phase commit, and the second one
+			// last-agent commit. The keys a and c are in one shard, and b is in the other.
+			for i, test := range []struct{ other, want string }{
+				{"b", `"outcome":"applied","value":"5"}`},
+				{"b", `"outcome":"applied","value":"10"}`},
+				{"c", `"outcome":"applied","revision":4,"value":"5"}`},
 			} {
-				if !strings.Contains(again, want) {
-					t.Errorf("the repetition of transaction %d lacks %s: %s", i, want, again)
+				header := http.Header{wire.HeaderWriteID: {wire.WriteID{Writer: 1, Number: uint64(i + 1)}.String()}}
+				send := func(body string) string {
+					return c.sendTo(router.APIAddress(), "POST", "/v1/txn", body, header)
+				}
+				body := `{"compare":[{"key":"a",` + branch.comparison + `}],"` + branch.name +
+					`":[{"op":"increment","key":"a"},{"op":"increment","key":"` + test.other + `","by":5}]}`
+				send(body)
+				// Another program may write the same transaction differently.
+				again := send(" " + strings.Replace(body, `"key":"a"}`, `"by":1,"key":"a"}`, 1))
+				for _, want := range []string{
+					`"succeeded":` + branch.succeeded, `"replayed":true`,
+					fmt.Sprintf(`"value":"%d"},{"index":1`, i+1), test.want,
+				} {
+					if !strings.Contains(again, want) {
+						t.Errorf("the repetition of transaction %d lacks %s: %s", i, want, again)
+					}
+				}
+				for _, change := range [][2]string{
+					{`"by":5`, `"by":6`}, {`"by":5`, `"by":5,"max":99`}, {`"by":5`, `"by":5,"ttl_ms":5000`},
+					{branch.comparison, `"less":-1`}, {`"less"`, `"greater"`},
+				} {
+					reply := send(strings.Replace(body, change[0], change[1], 1))
+					if !strings.Contains(reply, string(wire.CodeWriteIDReused)) {
+						t.Errorf("transaction %d with %s: %s", i, change[1], reply)
+					}
 				}
 			}
-			for _, change := range [][2]string{
-				{`"by":5`, `"by":6`}, {`"by":5`, `"by":5,"max":99`}, {`"by":5`, `"by":5,"ttl_ms":5000`},
-				{`"less":0`, `"less":-1`}, {`"less"`, `"greater"`}, {`"else"`, `"then"`},
-			} {
-				other := strings.Replace(body, change[0], change[1], 1)
-				reply := c.sendTo(router.APIAddress(), "POST", "/v1/txn", other, header)
-				if !strings.Contains(reply, string(wire.CodeWriteIDReused)) {
-					t.Errorf("transaction %d with %s: %s", i, change[1], reply)
-				}
-			}
-		}
-	})
+		})
+	}
 }

@@ -61,7 +61,7 @@ export class Batch {
   /** @param {import('./call.js').Limits} limits @returns {Promise<BatchResult[]>} */
   async run(limits) {
     const entries = this.#entries
-    const pool = this.#transport.writers
+    const pool = this.#transport.writersOf('batch')
     const call = this.#transport.startCall(limits)
     try {
       const writes = entries.filter(({ outcome }) => outcome.needsWriter)
@@ -83,7 +83,7 @@ export class Batch {
    * @param {Call} call
    */
   async #attempt(call) {
-    const sent = this.#entries.filter(entry => !entry.result)
+    const sent = this.#entries.filter(entry => !entry.result && entry.outcome.mayBeRepeated)
     if (sent.length === 0) return false
     const body = sent.map(({ operation, outcome }) => operation.toLine(outcome)).join('')
     const request = { method: 'POST', target: '/v1/batch', body, isSlow: !this.#keysAreDistinct }
@@ -115,7 +115,7 @@ export class Batch {
       return
     }
     if (failure.isOfEndpoint) this.#transport.cluster.noteFailure(endpoint, failure)
-    const hasNewId = entry.outcome.record(failure)
-    if (!hasNewId || !this.#keysAreDistinct) entry.result = entry.failedResult()
+    const isDueAgain = entry.outcome.record(failure)
+    if (!isDueAgain || !this.#keysAreDistinct) entry.result = entry.failedResult()
   }
 }

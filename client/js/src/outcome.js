@@ -23,6 +23,7 @@ export class Outcome {
   /** @type {Writer | undefined} */
   #writer
   #effect
+  #hasDroppedId = false
   #mayBeApplied = false
   #isAlwaysInvalid = true
   /** @type {Failure | undefined} */
@@ -54,9 +55,9 @@ export class Outcome {
     return write && this.writeId ? { 'Kvorum-Write-Id': this.writeId } : {}
   }
 
-  /** False if a node may have forgotten the earlier attempts. */
+  /** False if a node might not recognize the repetition of an attempt that was applied. */
   get mayBeRepeated() {
-    return Date.now() < this.#repeatDeadline
+    return Date.now() < this.#repeatDeadline && !(this.#hasDroppedId && this.#mayBeApplied)
   }
 
   /** True for a read, and for a write that is proved to have had no effect so far. */
@@ -76,16 +77,21 @@ export class Outcome {
   }
 
   /**
-   * Records a failed attempt. Returns true if the write has got a new id and can be sent again at
-   * once. That happens if a clone of this process has used the same writer.
+   * Records a failed attempt. Returns true if the write can be sent again at once: with a new id if
+   * a clone of this process has used the same writer, or without an id if the shard has no memory
+   * for a new writer.
    * @param {Failure} failure
    */
   record(failure) {
     const isFirst = !this.#last
-    const isPassedUnsent = failure.code === 'write-id-passed' && !this.#mayBeApplied && !MAY_RESEND_UNSEEN
-    const getsNewId = Boolean(this.#writer) && (failure.code === 'write-id-reused' || isPassedUnsent)
+    const hasPooledId = Boolean(this.#writer) && !this.#hasDroppedId
+    const mayChangeId = hasPooledId && !this.#mayBeApplied && !MAY_RESEND_UNSEEN
+    const isPassedUnsent = mayChangeId && failure.code === 'write-id-passed'
+    const getsNewId = (hasPooledId && failure.code === 'write-id-reused') || isPassedUnsent
+    const dropsId = mayChangeId && failure.code === 'too-many-writers'
     this.#last = failure
-    if (failure.status || !this.#reason?.status) this.#reason = failure
+    const isReasonPast = this.#hasDroppedId && this.#reason?.code === 'too-many-writers'
+    if (failure.status || !this.#reason?.status || isReasonPast) this.#reason = failure
     const isMisconfiguration = failure.code === 'wrong-cluster' || failure.code === 'bad-certificate'
     this.isMisconfigured = isMisconfiguration && (isFirst || this.isMisconfigured)
     if (getsNewId) {
@@ -96,16 +102,20 @@ export class Outcome {
       this.#mayBeApplied ||= failure.mayBeApplied
       this.#isAlwaysInvalid &&= failure.isOfInvalidRequest
     }
-    return getsNewId
+    if (dropsId) {
+      this.#hasDroppedId = true
+      this.writeId = undefined
+    }
+    return getsNewId || dropsId
   }
 
   /**
-   * Returns the writer to the pool, unless the outcome is unknown.
+   * Returns the writer to the pool, unless the outcome is unknown or the shard has refused the writer.
    * @param {import('./writers.js').WriterPool} pool @param {boolean} isApplied
    */
   releaseWriter(pool, isApplied) {
     if (!this.#writer) return
-    if (isApplied || this.isNotApplied) pool.giveBack(this.#writer)
+    if (!this.#hasDroppedId && (isApplied || this.isNotApplied)) pool.giveBack(this.#writer)
     else pool.drop()
   }
 

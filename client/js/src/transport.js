@@ -21,7 +21,8 @@ import { WriterPool } from './writers.js'
 
 /** Runs calls: it gives each write its id, and repeats attempts until the outcome is known. */
 export class Transport {
-  writers = new WriterPool()
+  /** @type {Map<string, WriterPool>} */
+  #writers = new Map()
   #lanes = new Lanes()
   #batcher
   #timeoutMs
@@ -37,12 +38,24 @@ export class Transport {
   }
 
   /**
+   * Returns the pool of writers for one kind of write. Each shard has its own pool for writes of one
+   * key, so that writes that wait for a failed shard cannot take the writers of other shards.
+   * @param {string} kind
+   */
+  writersOf(kind) {
+    const pool = this.#writers.get(kind) ?? new WriterPool()
+    this.#writers.set(kind, pool)
+    return pool
+  }
+
+  /**
    * Runs an operation on one key, in an auto-batch if possible.
    * @param {import('./operation.js').Operation} operation @param {Limits} limits
    */
   execute(operation, limits) {
     let isAlone = !operation.fitsAutoBatch
-    return this.#run(operation, limits, async (call, outcome) => {
+    const writers = this.writersOf(`shard ${this.cluster.table.shardOf(operation.key)}`)
+    return this.#run(operation, writers, limits, async (call, outcome) => {
       if (!isAlone) {
         const result = await this.#batcher.attempt(operation, outcome, call)
         if (result !== SEND_ALONE) return result
@@ -61,7 +74,7 @@ export class Transport {
    *   => Promise<T>}
    */
   request(request, limits, read) {
-    return this.#run(request, limits, (call, outcome) => {
+    return this.#run(request, this.writersOf('request'), limits, (call, outcome) => {
       const headers = { ...request.headers, ...outcome.headers }
       return this.attempt({ ...request, headers }, call, outcome, read)
     })
@@ -97,16 +110,16 @@ export class Transport {
 
   /**
    * Makes attempts until one returns a result. An attempt that returns undefined ends the call.
-   * @type {<T>(effect: import('./outcome.js').Effect & Delivery, limits: Limits,
+   * @type {<T>(effect: import('./outcome.js').Effect & Delivery, pool: WriterPool, limits: Limits,
    *   attempt: (call: Call, outcome: Outcome) => Promise<T | undefined>) => Promise<T>}
    */
-  async #run(effect, limits, attempt) {
+  async #run(effect, pool, limits, attempt) {
     const call = this.startCall(limits)
     const outcome = new Outcome(effect)
     let result
     try {
       if (outcome.needsWriter) {
-        const writers = await this.writers.take(1, call.waiting)
+        const writers = await pool.take(1, call.waiting)
         if (!writers) throw outcome.error(call.waiting.reason)
         outcome.useWriter(writers[0])
       }
@@ -123,7 +136,7 @@ export class Transport {
       if (result === undefined) throw outcome.error(call.waiting.reason)
       return result
     } finally {
-      outcome.releaseWriter(this.writers, result !== undefined)
+      outcome.releaseWriter(pool, result !== undefined)
       // The reply of a watch outlives its call, and ends with the parent scope.
       if (effect.lane?.kind === 'stream') call.waiting.cancel()
       else call.end()

@@ -1,7 +1,7 @@
 import { randomHex } from './encoding.js'
 import { Semaphore } from './semaphore.js'
 
-/** How many writes of one client may be in flight. It allows for the largest batch. */
+/** How many writers of one pool may be in use at once. It allows for the largest batch. */
 const MAX_WRITERS = 20_000
 
 /** A writer has at most one write in flight. A shard keeps the result of its last write. */
@@ -15,7 +15,7 @@ export class Writer {
   }
 }
 
-/** The writers of one client. */
+/** The writers for one kind of write. */
 export class WriterPool {
   #permits = new Semaphore(MAX_WRITERS)
   /** @type {Writer[]} A stack, so that few writers are used and shards keep few results. */

@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
-from ._call import Call, Purpose
+from ._call import Call
 from ._data import Json, decode_lines, encode_json
 from ._errors import KvorumError, NotApplied, UnknownOutcome
 from ._failure import Failure, from_problem
@@ -46,6 +46,9 @@ class Entry:
         """Report whether the last attempt has shown that a clone of this process uses the same writer."""
         return self.item is None and self.outcome.needs_writer and self.outcome.failures[-1].needs_new_writer
 
+    def is_refused_for_its_writer(self) -> bool:
+        return self.item is None and self.outcome.is_refused_for_its_writer()
+
     def result(self) -> BatchResult:
         if self.item:
             return BatchResult("applied", self.item)
@@ -75,6 +78,9 @@ async def run_batch(transport: Transport, operations: Iterable[Operation]) -> li
             raise
     while is_repeatable and call.time_left() > 0:
         again = [entry for entry in entries if entry.has_clone() and entry.outcome.is_not_applied()]
+        for entry in filter(Entry.is_refused_for_its_writer, entries):
+            entry.outcome.drop_id()
+            again.append(entry)
         if not again:
             break
         with suppress(KvorumError):  # the entries have the error, and the results of the others must not be lost
@@ -84,7 +90,7 @@ async def run_batch(transport: Transport, operations: Iterable[Operation]) -> li
 
 async def _send(transport: Transport, call: Call, entries: list[Entry], is_repeatable: bool) -> None:
     """Give each write a writer, and send the entries until a complete reply arrives."""
-    pool = transport.writers[Purpose.APPLICATION]
+    pool = transport.writers_of(call)
     writes = [entry for entry in entries if entry.outcome.needs_writer]
     taken = await pool.take(len(writes), call.deadline, call.stop) if writes else []
     if taken is None:
@@ -107,7 +113,7 @@ async def _send(transport: Transport, call: Call, entries: list[Entry], is_repea
     finally:
         for entry, writer in writers.items():
             is_known = is_answered and (entry.item is not None or entry.outcome.is_not_applied())
-            pool.put_back(writer, is_reusable=is_known)
+            pool.put_back(writer, is_reusable=is_known and not entry.is_refused_for_its_writer())
         if is_answered and any(entry.has_clone() for entry in writers):
             pool.drop_idle()
 
@@ -124,7 +130,8 @@ async def _attempt(
     except Failure as failure:
         for entry in entries:
             entry.outcome.add(failure)
-        call.may_retry = is_repeatable or not failure.may_be_applied
+        are_remembered = all(entry.outcome.is_remembered() for entry in entries)
+        call.may_retry = (is_repeatable and are_remembered) or not failure.may_be_applied
         raise
 
 

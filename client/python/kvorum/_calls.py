@@ -249,6 +249,8 @@ class Calls:
         if consistency:  # a batch has only linearizable reads
             call.lane = ("bounded", transport.discovery.shard_of(checked.key))
             return await transport.execute(call, lambda: attempt_alone(transport.sender, call, checked, consistency))
+        if checked.is_write:
+            call.lane = ("write", transport.discovery.shard_of(checked.key))  # it selects the pool of writers
         return await transport.execute(call, lambda: session.batcher.attempt(call, checked))
 
     async def _if_found(self, operation: Operation, consistency: Query | None = None) -> Item | None:

@@ -23,6 +23,7 @@ class Outcome:
         self.failures: list[Failure] = []
         self._is_recorded = is_recorded
         self._may_be_applied = False
+        self._has_dropped_id = False
         # This uses the wall clock, because the monotonic clock may stop while the machine is suspended.
         self._forgotten_at = time.time() + MAX_TIMEOUT
 
@@ -34,8 +35,19 @@ class Outcome:
             self._may_be_applied |= failure.may_be_applied
 
     def is_remembered(self) -> bool:
-        """Report whether the nodes would still recognize a repetition."""
-        return time.time() < self._forgotten_at
+        """Report whether the nodes would still recognize the repetition of an attempt that was applied."""
+        return time.time() < self._forgotten_at and not (self._has_dropped_id and self._may_be_applied)
+
+    def is_refused_for_its_writer(self) -> bool:
+        """Report whether the shard has no memory for a new writer, and no attempt was applied."""
+        return self.needs_writer and self.failures[-1].code == "too-many-writers" and self.is_not_applied()
+
+    def drop_id(self) -> None:
+        """Send further attempts without an id. The write then ends after an attempt that may have been applied."""
+        self.identity = NO_IDENTITY
+        self.needs_writer = False
+        self._has_dropped_id = True
+        self.failures.clear()  # the refusal would not explain a later error
 
     def is_not_applied(self) -> bool:
         if not self.is_write:

@@ -1,7 +1,9 @@
 """Retries. The rules are in client/DESIGN.md of the repository."""
 
 import time
+from collections import defaultdict
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TypeVar
 
 from ._call import Call, Purpose
@@ -18,8 +20,7 @@ from ._writers import Writer, Writers
 
 T = TypeVar("T")
 
-# A client uses at most 20,000 writers at once.
-MAX_WRITERS = {Purpose.APPLICATION: 19_000, Purpose.LOCK_WAITER: 500, Purpose.LOCK_HOLDER: 500}
+MAX_WRITERS = 20_000  # of one pool, in use at once
 # Seconds. After the last configured endpoint has timed out, a call gives Discovery this long to find a fallback.
 FALLBACK_WAIT = 0.25
 
@@ -34,12 +35,16 @@ class Transport:
         self._endpoints = Endpoints(config.endpoints)
         self.sender = Sender(config, runtime, self._endpoints)
         self.discovery = Discovery(config, runtime, self.stop, self._endpoints, self.sender)
-        self.writers = {purpose: Writers(runtime, limit) for purpose, limit in MAX_WRITERS.items()}
+        self._writers: dict[object, Writers] = defaultdict(partial(Writers, runtime, MAX_WRITERS))
         self.stop.add(self.sender.pool.close)
 
     def new_call(self, outcome: Outcome) -> Call:
         """Return a call of the application, with the client's timeout."""
         return Call(self.timeout, self.stop, Purpose.APPLICATION, outcome)
+
+    def writers_of(self, call: Call) -> Writers:
+        """Return the pool of the call's lane, so that writes to a failed shard cannot take the writers of others."""
+        return self._writers[call.purpose, call.lane]
 
     async def send(self, call: Call, request: Request, read: Callable[[Response], T]) -> T:
         """Send a request that needs no write id. `read` may raise Failure to fail the attempt."""
@@ -50,7 +55,7 @@ class Transport:
         outcome = call.outcome
         if not outcome.needs_writer:
             return await self.retry(call, attempt)
-        writers = self.writers[call.purpose]
+        writers = self.writers_of(call)
         taken = await writers.take(1, call.deadline, call.stop)
         if not taken:
             outcome.add(not_sent(call))
@@ -64,6 +69,11 @@ class Transport:
                 try:
                     return await attempt()
                 except Failure as failure:
+                    if failure.code == "too-many-writers" and outcome.needs_writer:
+                        outcome.add(failure)
+                        if outcome.is_refused_for_its_writer():
+                            outcome.drop_id()
+                            continue
                     if not failure.needs_new_writer:
                         raise
                     writers.drop_idle()
@@ -82,7 +92,7 @@ class Transport:
             is_known = True
             raise
         finally:
-            writers.put_back(writer, is_reusable=is_known)
+            writers.put_back(writer, is_reusable=is_known and outcome.needs_writer)
 
     async def retry(self, call: Call, attempt: Callable[[], Awaitable[T]]) -> T:
         """Repeat an attempt while it raises a temporary Failure and the call has time left."""

@@ -68,20 +68,25 @@ class Concurrency(Case):
         settle(self.kv)
         transport = transport_of(self.kv)
         transport.sender._purposes[Purpose.APPLICATION]._free = 0
-        transport.writers[Purpose.APPLICATION]._limiter._free = 0
+        for shard in range(256):
+            transport._writers[Purpose.APPLICATION, ("write", shard)]._limiter._free = 0
         with self.kv.lock(self.prefix + "a", ttl=3600), mock.patch.object(transport, "timeout", 0.05):
             self.assertRaises(kvorum.NotApplied, self.kv.get, self.prefix)
             self.assertRaises(kvorum.NotApplied, self.kv.put, self.prefix, "")
         self.assertEqual(self.client().count(self.prefix), 0)
 
-    def test_a_shard_that_has_all_its_connections_delays_no_other(self):
+    def test_a_shard_that_has_all_its_connections_and_writers_delays_no_other(self):
         settle(self.kv)
         transport = transport_of(self.kv)
         stuck, other = (self.prefix + name for name in "ab")
-        transport.sender._lanes[Purpose.APPLICATION, ("read", transport.discovery.shard_of(stuck.encode()))]._free = 0
+        shard = transport.discovery.shard_of(stuck.encode())
+        transport.sender._lanes[Purpose.APPLICATION, ("read", shard)]._free = 0
+        transport._writers[Purpose.APPLICATION, ("write", shard)]._limiter._free = 0
         with mock.patch.object(transport, "timeout", 0.05):
             self.assertRaises(kvorum.NotApplied, self.kv.get, stuck)
+            self.assertRaises(kvorum.NotApplied, self.kv.put, stuck, "")
         self.assertIsNone(self.kv.get(other))
+        self.assertEqual(self.kv.increment(other), 1)
 
     def test_a_slow_generator_does_not_block_other_threads(self):
         def operations():

@@ -3,16 +3,38 @@
 import copy
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from unittest import mock
 
 import kvorum
 from kvorum import Get, Increment
-from kvorum._call import Purpose
+from kvorum._failure import Failure
+from kvorum._identity import Identity
+from kvorum._sender import Sender
+from kvorum._writers import Writer
 from support import Case, WithAsyncClient, recorded_requests, settle, transport_of, until, withheld_replies
 
 
 def idle_writers(client):
-    return transport_of(client).writers[Purpose.APPLICATION]._idle
+    return [writer for pool in transport_of(client)._writers.values() for writer in pool._idle]
+
+
+@contextmanager
+def no_memory_for_writers():
+    """Let each write with an id seem refused. A node cannot execute it, because its writer is invalid."""
+    from_problem = kvorum._failure.from_problem
+
+    def refuse(problem, status, outcome):
+        if problem["code"] == "invalid-request":
+            return from_problem({"code": "too-many-writers"}, 429, "unknown")
+        return from_problem(problem, status, outcome)
+
+    with (
+        mock.patch.object(Writer, "next_id", lambda _: Identity(write_id="0000000000000000-1-00000000")),
+        mock.patch("kvorum._failure.from_problem", refuse),
+        mock.patch("kvorum._batch.from_problem", refuse),
+    ):
+        yield
 
 
 def without_fallbacks():
@@ -66,17 +88,44 @@ class Failures(Case):
 
     def test_the_writes_of_a_clone_all_count(self):
         kv = self.client()
-        total = kv.increment(self.prefix)
+        settle(kv)
         single = kv.increment
         in_batch = lambda key: int(kv.batch([Increment(key)])[0].item.text)
         for increment in single, in_batch:
+            total = increment(self.prefix)
             for writes_of_original in 1, 2:  # the clone's number is then reused, or passed
-                clone = copy.deepcopy(idle_writers(kv))
+                clones = {pool: copy.deepcopy(pool._idle) for pool in transport_of(kv)._writers.values()}
                 for _ in range(writes_of_original):
-                    kv.increment(self.prefix)
-                idle_writers(kv)[:] = clone
+                    increment(self.prefix)
+                for pool, clone in clones.items():
+                    pool._idle = clone
                 total += writes_of_original + 1
                 self.assertEqual(increment(self.prefix), total)
+
+    def test_without_memory_for_its_writer_a_write_is_sent_without_an_id_and_is_not_repeated(self):
+        single = lambda kv: kv.increment(self.prefix)
+
+        def in_batch(kv):
+            (result,) = kv.batch([Increment(self.prefix)])
+            if result.error:
+                raise result.error
+            return int(result.item.text)
+
+        def lose_reply_without_id(sender, call, connection, read):
+            result = interpret(sender, call, connection, read)
+            if b"write_id" not in requests[-1][1].body and requests[-1][1].method == "POST":
+                raise Failure("no-reply", "the reply was lost")
+            return result
+
+        interpret = Sender._interpret
+        kv = self.client()
+        settle(kv)
+        for total, increment in (1, single), (3, in_batch):
+            with no_memory_for_writers(), recorded_requests() as requests:
+                self.assertEqual(increment(kv), total)
+                with mock.patch.object(Sender, "_interpret", lose_reply_without_id):
+                    self.assertRaises(kvorum.UnknownOutcome, increment, kv)
+            self.assertEqual(kv.get(self.prefix).text, str(total + 1))
 
     def test_one_dead_connection_discredits_the_others(self):
         proxy = self.proxy()

@@ -93,6 +93,18 @@ export async function writersAreReusedUnlessTheOutcomeIsUnknown(context) {
   equal(sent, ['true 1', 'true 2', 'true 2', 'false 1', 'true 2'])
 }
 
+export async function writeWithoutMemoryForItsWriterHasNoIdAndIsNotRepeated(context) {
+  const { proxy, kv } = await connectByProxy(context)
+  const key = `${context.prefix}n`
+  const full = { status: 429, code: 'too-many-writers', outcome: 'unknown' }
+  disturb(proxy, isWrite, full)
+  equal([await kv.increment(key), writeIdsOf(proxy).length], [1n, 1])
+  disturb(proxy, isWrite, full, 'lose-reply')
+  equal(await errorOf(kv.increment(key)), 'UnknownOutcome no-reply')
+  disturb(proxy, isWrite, 'lose-reply', full) // the first attempt was applied, so the id must stay
+  equal(await kv.increment(key), 3n)
+}
+
 export async function cloneOfTheProcessCausesNoLostWrite(context) {
   for (const ahead of [1, 2]) {
     const { proxy, kv } = await connectByProxy(context)
