@@ -95,13 +95,13 @@ func (s Series) values(m Metric) (list []float64) {
 
 func (s Series) median(m Metric) float64 { return median(s.values(m)) }
 
-// ResidentGrowth returns by how many percent the median of Resident is higher in the last third of
-// the rounds than in the middle third. The first third is left out, because the heap, the log and
-// the history for watches are still filling then.
+// ResidentGrowth returns by how many percent the peak of Resident is higher in the last third of
+// the rounds than in the earlier rounds. It compares peaks, because the resident memory rises and
+// falls by a fifth between two snapshots.
 func (s Series) ResidentGrowth() float64 {
 	resident := s.values(Resident)
-	third := len(resident) / 3
-	return 100 * (median(resident[2*third:])/median(resident[third:2*third]) - 1)
+	late := len(resident) * 2 / 3
+	return 100 * (slices.Max(resident[late:])/slices.Max(resident[:late]) - 1)
 }
 
 func (s Series) errors() map[string]int {
