@@ -68,7 +68,7 @@ func (x *matcher) groupWrites() {
 	for c := range x.commits {
 		id := writeID{x.commits[c].Kind, x.commits[c].Input}
 		if !idempotencyKeys[id.input.IdempotencyKey] {
-			// the client library generated this idempotency key, so the history does not have it
+			// a history need not record the idempotency keys of its writes
 			id.input.IdempotencyKey = ""
 		}
 		g := groupOf(id)
