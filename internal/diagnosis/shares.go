@@ -27,7 +27,8 @@ func ofShares(status wire.ClusterStatus) []Finding {
 	}
 	return slices.Concat(
 		ofShare(writers, "writers/", "writers",
-			"new clients cannot write; let each process keep one client instead of creating one for each write"),
+			"new clients write without write ids, so a lost reply makes an outcome unknown; let each process "+
+				"keep one client, and send smaller batches from programs that run only briefly"),
 		ofShare(keys, "idempotency-keys/", "idempotency keys",
 			"writes with a new idempotency key are refused; use the client libraries without such keys"))
 }
