@@ -12,7 +12,7 @@ from ._errors import KvorumError
 from ._item import Item
 from ._lock import AsyncLockBlock, LockBlock
 from ._session import Sessions
-from ._threads import ThreadRuntime
+from ._threads import ThreadRuntime, current_owner
 from ._watch import AsyncWatch, Watch
 
 P = ParamSpec("P")
@@ -94,7 +94,7 @@ class Client:
         ca_cert: str | os.PathLike[str] | None = None,
         timeout: Duration = 30,
     ) -> None:
-        self._sessions = Sessions(Config(endpoints, token, ca_cert, timeout), ThreadRuntime, os.getpid)
+        self._sessions = Sessions(Config(endpoints, token, ca_cert, timeout), ThreadRuntime, current_owner)
         self._calls = Calls(self._sessions)
 
     def __repr__(self) -> str:

@@ -8,6 +8,7 @@ ThreadRuntime.run calls without holding the session's mutex.
 import os
 import socket
 import ssl
+import sys
 import threading
 import types
 from collections.abc import Callable, Coroutine, Generator
@@ -26,10 +27,18 @@ def _block(function: Callable[..., T], *arguments: object) -> Generator[object, 
     return (yield function, arguments)
 
 
+def current_owner() -> tuple[int, bool]:
+    """Return a value that changes when all other threads vanish: at a fork, and when the interpreter exits.
+
+    One of those threads may have held the mutex of a runtime, so that runtime must not be used afterwards.
+    """
+    return os.getpid(), sys.is_finalizing()
+
+
 class ThreadRuntime(Runtime):
     def __init__(self) -> None:
         super().__init__()
-        self._process = os.getpid()
+        self._owner = current_owner()
         # The mutex is reentrant, because a finalizer may interrupt the thread that holds it.
         self._mutex = threading.RLock()
 
@@ -77,12 +86,12 @@ class ThreadRuntime(Runtime):
         return SocketStream()
 
     def call_from_outside(self, callback: Callback) -> None:
-        if self.is_usable():  # at the time of a fork, another thread may have held the mutex
+        if self.is_usable():
             with self._mutex:
                 callback()
 
     def is_usable(self) -> bool:
-        return self._process == os.getpid()
+        return self._owner == current_owner()
 
     def is_cancelling(self) -> bool:
         return False
@@ -95,6 +104,8 @@ class ThreadRuntime(Runtime):
                 self.call_from_outside(on_end)
 
         try:
+            if sys.is_finalizing():  # Python 3.11 would wait for ever for the new thread
+                raise RuntimeError("no thread can be started while the interpreter exits")
             threading.Thread(target=work, name="kvorum", daemon=True).start()
         except RuntimeError:  # the system has no more threads, or the interpreter is exiting
             task.close()

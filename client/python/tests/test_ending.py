@@ -171,11 +171,13 @@ class Exiting(Case):
         text = f"import asyncio, gc, signal, kvorum, support\nname = {self.prefix + 'a'!r}\n" + textwrap.dedent(program)
         text = f"import sys\nsys.path.append({str(Path(__file__).parent)!r})\n" + text
         with subprocess.Popen([sys.executable, "-Buc", text], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as child:
-            self.addCleanup(child.kill)
-            self.assertEqual(child.stdout.readline(), b"held\n")
-            if stop_with:
-                child.send_signal(stop_with)
-            _, errors = child.communicate(timeout=PATIENCE)
+            try:
+                self.assertEqual(child.stdout.readline(), b"held\n")
+                if stop_with:
+                    child.send_signal(stop_with)
+                _, errors = child.communicate(timeout=PATIENCE)
+            finally:
+                child.kill()  # otherwise the end of the block would wait for ever for a child that hangs
         self.assertEqual(self.kv.count(self.prefix), 0)
         return errors.decode()
 
@@ -188,6 +190,28 @@ class Exiting(Case):
                 list(kv.watch(key=name))
         """
         self.assertTrue(self.run_program(program, signal.SIGINT).endswith("KeyboardInterrupt\n"))
+
+    def test_a_program_ends_while_a_background_thread_is_in_a_step(self):
+        program = """
+            import threading, time
+            kv = support.connect()
+            watch = kv.watch(key=name)
+            next(watch)
+            is_in_step = threading.Lock()
+            is_in_step.acquire()
+
+            async def long_step(release, sleep):
+                release()
+                sleep(3600)
+
+            # The thread must not refer to this module, because the watch would then never be finalized.
+            long_step = type(long_step)(long_step.__code__, {})
+            runtime = support.transport_of(kv).runtime
+            runtime.spawn(long_step(is_in_step.release, time.sleep))
+            is_in_step.acquire()
+            print("held")
+        """
+        self.assertEqual(self.run_program(program), "")
 
     def test_the_end_of_asyncio_run_releases_a_lock(self):
         program = """
