@@ -49,7 +49,8 @@ type Error struct {
 
 	// WriteID or IdempotencyKey is what the write was sent with. If the outcome is unknown, you can
 	// send the same write again with the option of the same name: the write is executed at most
-	// once, and a repetition returns the original result.
+	// once, and a repetition returns the original result. If both are empty, the write cannot be
+	// repeated safely. That happens if the shard had no memory for a new writer.
 	WriteID        wire.WriteID
 	IdempotencyKey string
 

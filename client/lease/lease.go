@@ -44,9 +44,9 @@ var (
 // such a key to the lease again.
 type LostError struct{ Keys []string }
 
-// Error implements error.
+// Error leaves out the keys, like client.Error.
 func (e *LostError) Error() string {
-	return fmt.Sprintf("keys that do not belong to the lease any more: %q", e.Keys)
+	return fmt.Sprintf("the lease has lost %d of its keys", len(e.Keys))
 }
 
 // Lease is a lease that this process owns. Its methods are safe for concurrent use.

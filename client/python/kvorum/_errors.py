@@ -27,7 +27,8 @@ class UnknownOutcome(KvorumError):
 
     To find out, repeat the call and pass this error's `write_id`. The repeated call must finish within two minutes of
     the start of the first call. After that, the write may run twice. `write_id` is None if the call had an
-    `idempotency_key`, which serves the same purpose, and after `delete_prefix`.
+    `idempotency_key`, which serves the same purpose, and after `delete_prefix`. It is also None if the shard had no
+    memory for a new writer, and the write then cannot be repeated safely.
     """
 
     def __init__(self, code: str, detail: str, write_id: str | None = None) -> None:
