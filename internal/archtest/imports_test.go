@@ -216,10 +216,11 @@ func importRules() map[string]importRule {
 			},
 			none,
 		},
-		"internal/testkit/process":  {[]string{"client/wire", "internal/network"}, none},
-		"internal/testkit/testcert": {none, none},
-		"internal/testkit/memdir":   {none, none},
-		"internal/testkit/memnet":   {none, none},
+		"internal/testkit/process":    {[]string{"client/wire", "internal/network"}, none},
+		"internal/testkit/testcert":   {none, none},
+		"internal/testkit/memdir":     {none, none},
+		"internal/testkit/memnet":     {none, none},
+		"internal/testkit/randomtest": {[]string{"internal/testkit/memnet"}, []string{"pgregory.net/rapid"}},
 		"replica/recovery": {
 			[]string{
 				"internal/archive", "internal/kv", "internal/membership", "replica", "replica/raftstore", "store",

@@ -1,0 +1,87 @@
+// Package randomtest runs the random tests of components. Such a test draws a scenario of calls and
+// faults with rapid, and runs the real component through the scenario in virtual time.
+//
+// Two environment variables control all of these tests:
+//
+//	KVORUM_TEST_TIME=5m   run new scenarios for this long, instead of a fixed number of them
+//	RAPID_SEED=42         begin with this seed, instead of a random seed
+//
+// A seed determines the scenario, but not the order of goroutines. To see a failure again, it may
+// therefore be necessary to repeat the seed with go test -count.
+package randomtest
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+)
+
+// TimeVariable names the environment variable that says how long a random test runs.
+const TimeVariable = "KVORUM_TEST_TIME"
+
+// Run draws count scenarios, and calls run with each of them under memnet.Test. If run returns an
+// error, rapid looks for a smaller scenario that fails too, and the test fails with that scenario
+// and its seed. If TimeVariable is set, Run continues with further scenarios until that time has
+// passed.
+//
+// The test must not call t.Parallel, because Run changes the flags of rapid, which are global.
+func Run[S any](t *testing.T, count int, scenarios *rapid.Generator[S], run func(*testing.T, S) error) {
+	t.Helper()
+	deadline := time.Now().Add(timeToRun(t))
+	seed := flag.Lookup("rapid.seed").Value.(flag.Getter).Get().(uint64)
+	if seed == 0 {
+		seed = newSeed()
+	}
+	setFlag(t, "rapid.checks", strconv.Itoa(count))
+	setFlag(t, "rapid.nofailfile", "true")
+	for ; ; seed = newSeed() {
+		// The seed is printed first, because a panic in another goroutine ends the process at once.
+		fmt.Printf("%s: %d scenarios from RAPID_SEED=%d\n", t.Name(), count, seed)
+		setFlag(t, "rapid.seed", strconv.FormatUint(seed, 10))
+		rapid.Check(t, func(draws *rapid.T) {
+			scenario := scenarios.Draw(draws, "scenario")
+			var err error
+			memnet.Test(t, func(t *testing.T) { err = run(t, scenario) })
+			if err != nil {
+				draws.Fatal(err)
+			}
+		})
+		if !time.Now().Before(deadline) {
+			return
+		}
+	}
+}
+
+// newSeed returns a seed that is short enough to type, and is never 0.
+func newSeed() uint64 { return 1 + rand.Uint64N(1e12) }
+
+func timeToRun(t *testing.T) time.Duration {
+	t.Helper()
+	text := os.Getenv(TimeVariable)
+	if text == "" {
+		return 0
+	}
+	duration, err := time.ParseDuration(text)
+	if err != nil {
+		t.Fatalf("%s must be a duration such as 5m: %v", TimeVariable, err)
+	}
+	return duration
+}
+
+// setFlag changes a flag until the test ends.
+func setFlag(t *testing.T, name, value string) {
+	t.Helper()
+	before := flag.Lookup(name).Value.String()
+	if err := flag.Set(name, value); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = flag.Set(name, before) }) // the flag has had this value
+}
