@@ -271,3 +271,25 @@ func TestShortCallsLeaveASilentEndpoint(t *testing.T) {
 		t.Errorf("the next call begins at %s", first)
 	}
 }
+
+// A call that waits for another call's fetch of the first slot table must still end by its deadline.
+func TestWaitForTheFirstTableEndsWithTheContext(t *testing.T) {
+	started, release := make(chan struct{}), make(chan struct{})
+	defer close(release)
+	table := newTableCache(t.Context(), func(context.Context) (wire.Table, error) {
+		close(started)
+		<-release
+		return wire.Table{}, nil
+	})
+	go table.fresh(t.Context())
+	<-started
+	ctx, cancel := context.WithCancel(t.Context())
+	returned := make(chan *wire.Table, 1)
+	go func() { returned <- table.fresh(ctx) }()
+	cancel()
+	select {
+	case <-returned:
+	case <-testContext(t).Done():
+		t.Error("a cancelled call still waits for the table")
+	}
+}

@@ -29,13 +29,15 @@ type tableCache struct {
 	isUnavailable atomic.Bool                // the last fetch has failed
 	firstUse      sync.Once
 
-	mu      sync.Mutex  // held while fetching; guards the fields below
-	fetched time.Time   // when the last fetch began
-	aging   *time.Timer // sets stale after maxTableAge
+	// fetching holds an element during a fetch, and guards the fields below. It is not a mutex,
+	// because a call must stop waiting for the fetch of another call when its own context ends.
+	fetching chan struct{}
+	fetched  time.Time   // when the last fetch began
+	aging    *time.Timer // sets stale after maxTableAge
 }
 
 func newTableCache(ctx context.Context, fetch func(context.Context) (wire.Table, error)) *tableCache {
-	t := &tableCache{fetch: fetch}
+	t := &tableCache{fetch: fetch, fetching: make(chan struct{}, 1)}
 	t.refresh = backgroundTask{ctx: ctx, work: func(ctx context.Context) { t.fresh(ctx) }}
 	return t
 }
@@ -56,11 +58,21 @@ func (t *tableCache) fresh(ctx context.Context) *wire.Table {
 	table := t.current.Load()
 	switch {
 	case table == nil:
-		t.mu.Lock()
-	case !t.stale.Load() || !t.mu.TryLock():
+		select {
+		case t.fetching <- struct{}{}:
+		case <-ctx.Done():
+			return nil
+		}
+	case !t.stale.Load():
 		return table
+	default:
+		select {
+		case t.fetching <- struct{}{}:
+		default:
+			return table
+		}
 	}
-	defer t.mu.Unlock()
+	defer func() { <-t.fetching }()
 	if time.Since(t.fetched) >= backgroundPause {
 		t.replace(ctx)
 	}
@@ -68,7 +80,7 @@ func (t *tableCache) fresh(ctx context.Context) *wire.Table {
 }
 
 // replace fetches the table. An error is not reported, because the table is only a hint. The caller
-// holds mu.
+// has put the element into t.fetching.
 func (t *tableCache) replace(ctx context.Context) {
 	t.fetched = time.Now()
 	t.stale.Store(false)
