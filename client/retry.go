@@ -134,6 +134,12 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 	if failure.Code == wire.CodeOverloaded && wait == failure.retryAfter {
 		wait = min(wait, longestOverloadWait(ctx, last))
 	}
+	// Once an attempt may have been applied, a retry is safe only as long as the servers are
+	// certain to remember the write. What counts is the time of the retry, which comes after the
+	// wait.
+	if s.mayBeApplied && time.Since(s.start)+wait >= repeatFor {
+		again = false
+	}
 	if (last.triedAll && s.unreachable(wait)) || s.wrongClusters > wrongClusterRounds*last.endpoints {
 		again = false
 	}
@@ -195,12 +201,10 @@ func (s *attempts) record(failure *Error) {
 	}
 }
 
-// mayRepeat reports whether a retry after failure is safe and may succeed. Once an attempt may have
-// been applied, a retry is safe only as long as the servers are certain to remember the write.
+// mayRepeat reports whether a retry after failure is safe and may succeed, provided that the
+// servers still remember the write.
 func (s *attempts) mayRepeat(failure *Error) bool {
-	isRemembered := !s.mayBeApplied || time.Since(s.start) < repeatFor
-	return isRemembered && s.request.repeatableAfter(failure, s.mayBeApplied) &&
-		!errors.Is(failure.Err, http.ErrSchemeMismatch)
+	return s.request.repeatableAfter(failure, s.mayBeApplied) && !errors.Is(failure.Err, http.ErrSchemeMismatch)
 }
 
 // unreachable reports whether the operation should give up because no attempt has found a listening

@@ -293,3 +293,18 @@ func TestWaitForTheFirstTableEndsWithTheContext(t *testing.T) {
 		t.Error("a cancelled call still waits for the table")
 	}
 }
+
+// After a long wait, the servers may have forgotten the write id, and would apply the write again.
+func TestWriteIsNotRepeatedAfterAWaitThatOutlastsItsID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := attempts{
+			request: &request{write: true, repeatable: true},
+			start:   time.Now().Add(-repeatFor + time.Second),
+			policy:  RetryPolicy{Base: time.Minute, Max: time.Minute},
+		}
+		final := s.prepareRetry(t.Context(), failedAttempt{failure: &Error{Outcome: wire.Unknown, Attempts: 1}})
+		if final == nil || final.Outcome != wire.Unknown {
+			t.Errorf("got %v after %s, want an unknown outcome", final, time.Since(s.start))
+		}
+	})
+}
