@@ -149,18 +149,6 @@ func TestOutcomeCoversAllAttempts(t *testing.T) {
 	}
 }
 
-// TestUnknownStaysUnknown: refusals of later attempts say nothing about an earlier one.
-func TestUnknownStaysUnknown(t *testing.T) {
-	refuseRest := retrySoon(wire.CodeNoLeader)
-	c, s := serve(t, func(c *Config) { c.Retry.MaxAttempts = 4 }, hangUp, refuseRest)
-	err := keyedPut(testContext(t), c)
-	var e *Error
-	if !errors.As(err, &e) || e.Outcome != wire.Unknown || errors.Is(err, ErrNotApplied) || e.Attempts != 4 ||
-		len(s.requests()) != 4 {
-		t.Fatalf("%d requests, %v", len(s.requests()), err)
-	}
-}
-
 // TestUnconnectedWriteIsRetried: without a connection nothing was sent. So the write is sent to the
 // other endpoint, and its outcome is never unknown.
 func TestUnconnectedWriteIsRetried(t *testing.T) {

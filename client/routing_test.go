@@ -272,7 +272,8 @@ func TestShortCallsLeaveASilentEndpoint(t *testing.T) {
 	}
 }
 
-// A call that waits for another call's fetch of the first slot table must still end by its deadline.
+// A call that waits for another call's fetch of the first slot table must still end by its
+// deadline.
 func TestWaitForTheFirstTableEndsWithTheContext(t *testing.T) {
 	started, release := make(chan struct{}), make(chan struct{})
 	defer close(release)

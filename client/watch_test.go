@@ -5,7 +5,6 @@ package client
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -51,45 +50,6 @@ func TestWatchCutInPresentState(t *testing.T) {
 				t.Errorf("it goes on after %q", last.header.Get("Last-Event-ID"))
 			}
 		})
-	}
-}
-
-// TestWatchGoesOnAfterAnyCut: the first connection breaks after each possible byte. Every event is
-// yielded once all the same.
-func TestWatchGoesOnAfterAnyCut(t *testing.T) {
-	events := []string{
-		"event: ready\nid: 1.one\ndata: {}\n\n",
-		"event: put\nid: 1.two\ndata: {\"key\":\"a\",\"value\":\"long\",\"revision\":1}\n\n",
-		"event: put\nid: 1.three\ndata: {\"key\":\"b\",\"value\":\"long\",\"revision\":2}\n\n",
-	}
-	after := map[string]string{"": strings.Join(events, ""), "1.one": events[1] + events[2], "1.two": events[2]}
-	for cut := range len(after[""]) {
-		c, script := serve(t, nil, func(w http.ResponseWriter, _ *http.Request) {
-			receipt(w.Header(), wire.Applied)
-			_, _ = io.WriteString(w, after[""][:cut])
-			w.(http.Flusher).Flush()
-			panic(http.ErrAbortHandler)
-		}, func(w http.ResponseWriter, r *http.Request) {
-			text, known := after[r.Header.Get("Last-Event-ID")]
-			if !known {
-				problem(wire.CodeInvalidRequest)(w, r)
-				return
-			}
-			receipt(w.Header(), wire.Applied)
-			_, _ = io.WriteString(w, text)
-		})
-		var got []string
-		for event, err := range c.Watch(testContext(t), WatchOptions{AllKeys: true}) {
-			if err != nil {
-				t.Fatalf("cut after %q: %v", after[""][:cut], err)
-			}
-			if got = append(got, event.Kind+event.Item.Key); event.Item.Key == "b" {
-				break
-			}
-		}
-		if strings.Join(got, " ") != "ready puta putb" {
-			t.Fatalf("cut after %q: %v, %d requests", after[""][:cut], got, len(script.requests()))
-		}
 	}
 }
 

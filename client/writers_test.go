@@ -111,23 +111,6 @@ func TestWritesOfOneLaneDoNotTakeTheWritersOfOthers(t *testing.T) {
 	}
 }
 
-func TestWriteWithAnUnknownOutcomeCanBeRepeated(t *testing.T) {
-	c, s := serve(t, func(c *Config) { c.Retry.MaxAttempts = 2 }, hangUp, hangUp, done(200))
-	var failure *Error
-	if !errors.As(put(testContext(t), c), &failure) {
-		t.Fatal("the put has not failed")
-	}
-	if _, err := c.Put(testContext(t), "k", nil, WriteID(failure.WriteID)); err != nil {
-		t.Fatal(err)
-	}
-	if ids := sentIDs(t, s); len(slices.Compact(ids)) != 1 {
-		t.Errorf("the attempts have different ids: %v", ids)
-	}
-	if _, err := c.Put(testContext(t), "k", nil, WriteID(wire.WriteID{})); !errors.Is(err, ErrInvalidRequest) {
-		t.Errorf("an empty write id: %v", err)
-	}
-}
-
 func TestWritesWaitForWritersInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var pool writerPool

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -15,27 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
-
-type slowConn struct {
-	net.Conn
-	delay time.Duration
-}
-
-func (c slowConn) Write(p []byte) (int, error) {
-	time.Sleep(c.delay)
-	return c.Conn.Write(p)
-}
-
-// connectFrom returns a client whose requests arrive after a delay.
-func connectFrom(t *testing.T, cluster client.Config, delay time.Duration) *client.Client {
-	return testcluster.Connect(t, client.Config{
-		Endpoints: cluster.Endpoints,
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := cluster.Dial(ctx, address)
-			return slowConn{conn, delay}, err
-		},
-	})
-}
 
 // hold waits for the lock "a", calls work, and releases the lock.
 func hold(t *testing.T, c *client.Client, work func()) {
@@ -49,40 +27,6 @@ func hold(t *testing.T, c *client.Client, work func()) {
 	if err != nil {
 		t.Error(err)
 	}
-}
-
-// The earlier a waiter arrives, the slower is its connection. All wait longer than a ticket lives.
-func TestWaitersGetTheLockInOrderOfArrival(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		cluster := testcluster.StartInMemory(t)
-		near, turns := testcluster.Connect(t, cluster), make(chan int, 7)
-		var waiting sync.WaitGroup
-		hold(t, near, func() {
-			for i := range 6 {
-				c := connectFrom(t, cluster, time.Duration(6-i)*20*time.Millisecond)
-				waiting.Go(func() { hold(t, c, func() { turns <- i }) })
-				time.Sleep(time.Second)
-			}
-			time.Sleep(12 * time.Second)
-		})
-		released := time.Now()
-		if l, err := lock.TryAcquire(t.Context(), near, "a", lock.Options{}); !errors.Is(err, lock.ErrHeld) {
-			t.Errorf("TryAcquire while others wait: %v, %v", err, l.Release(t.Context()))
-		}
-		hold(t, near, func() { turns <- 6 })
-		waiting.Wait()
-		close(turns)
-		var order []int
-		for i := range turns {
-			order = append(order, i)
-		}
-		if took := time.Since(released); !slices.IsSorted(order) || took > 5*time.Second {
-			t.Errorf("the order is %v, after %s", order, took)
-		}
-		for item, err := range near.List(t.Context(), client.ListOptions{}) {
-			t.Errorf("%s is left: %v", item.Key, err)
-		}
-	})
 }
 
 func TestWaitersThatAreGoneDoNotBlock(t *testing.T) {

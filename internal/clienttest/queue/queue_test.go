@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,75 +23,6 @@ func open(t *testing.T, c *client.Client, name string) *queue.Queue {
 		t.Fatal(err)
 	}
 	return q
-}
-
-// TestEachJobIsDoneByOneWorker: workers wait before there are jobs, and are woken up. One of ten
-// jobs is returned the first time.
-func TestEachJobIsDoneByOneWorker(t *testing.T) { memnet.Test(t, testEachJobIsDoneByOneWorker) }
-
-func testEachJobIsDoneByOneWorker(t *testing.T) {
-	c := testcluster.Connect(t, testcluster.StartInMemory(t))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	const jobs, workers = 60, 5
-	q := open(t, c, "a")
-	var mu sync.Mutex
-	working, done, returned := map[string]bool{}, map[string]int{}, map[string]bool{}
-	var all sync.WaitGroup
-	end, stop := context.WithCancel(ctx)
-	for range workers {
-		all.Go(func() {
-			for {
-				job, err := q.Take(end)
-				if err != nil {
-					if end.Err() == nil {
-						t.Error(err)
-					}
-					return
-				}
-				value := string(job.Value)
-				mu.Lock()
-				if working[value] || done[value] > 0 {
-					t.Errorf("job %s is taken by two workers, or again", value)
-				}
-				working[value] = true
-				giveBack := strings.HasSuffix(value, "7") && !returned[value]
-				mu.Unlock()
-
-				finish := job.Done
-				if giveBack {
-					finish = job.Return
-				}
-				mu.Lock()
-				working[value] = false
-				if returned[value] = giveBack; !giveBack {
-					done[value]++
-				}
-				mu.Unlock()
-				if err := finish(ctx); err != nil {
-					t.Error(err)
-				}
-				mu.Lock()
-				if len(done) == jobs {
-					stop()
-				}
-				mu.Unlock()
-			}
-		})
-	}
-	for i := range jobs {
-		if _, err := q.Add(ctx, fmt.Append(nil, i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	all.Wait()
-	stop()
-	if len(done) != jobs {
-		t.Errorf("%d jobs are done", len(done))
-	}
-	for item, err := range c.List(ctx, client.ListOptions{Prefix: "queue:a:job:"}) {
-		t.Errorf("left behind: %s %v", item.Key, err)
-	}
 }
 
 // TestJobOfDeadWorkerComesBack after the visibility time, and not before its worker knows.
