@@ -94,12 +94,16 @@ func OnlyThisCall() Option { return func(o *options) { o.onlyThisCall = true } }
 func (o options) isRepeatable() bool { return o.hasWriteID || o.idempotencyKey != "" }
 
 // withEarlierCalls adds the caller's write id or idempotency key to the error of a write. If the
-// write failed before a server looked for an earlier execution, an earlier call may have applied
-// the write, so the outcome becomes unknown (unless OnlyThisCall is set).
+// write failed before a server looked for an earlier execution, or the servers may not remember
+// this refusal, an earlier call may apply the write, so the outcome becomes unknown (unless
+// OnlyThisCall is set).
 func (o options) withEarlierCalls(failure *Error) *Error {
 	failure.WriteID, failure.IdempotencyKey = o.writeID, o.idempotencyKey
+	// A transaction across shards is refused without a record.
+	mayBeForgotten := failure.Operation == transactionOperation &&
+		(failure.Code == wire.CodeNotANumber || failure.Code == wire.CodeNumberRange)
 	if o.isRepeatable() && !o.onlyThisCall && failure.Outcome == wire.NotApplied &&
-		(failure.Status == 0 || failure.Code.IsTemporary()) {
+		(failure.Status == 0 || failure.Code.IsTemporary() || mayBeForgotten) {
 		failure.Outcome = wire.Unknown
 		failure.Detail = "this call had no effect, but an earlier call with the same write may have: " +
 			failure.Detail

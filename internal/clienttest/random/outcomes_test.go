@@ -79,7 +79,7 @@ func checkOutcome(o *operation) error {
 	switch {
 	case !outcome.Valid():
 		return errors.New("a call has no outcome")
-	case !o.isWrite, o.isRefusedWithoutRecord():
+	case !o.isWrite:
 		return nil
 	case isApplied && (outcome == wire.NotApplied || errors.Is(o.call.err, client.ErrNotApplied)):
 		return errors.New("a write was applied, but is reported as not applied")
@@ -87,16 +87,6 @@ func checkOutcome(o *operation) error {
 		return errors.New("a write was not applied, but is reported as applied")
 	}
 	return nil
-}
-
-// isRefusedWithoutRecord reports whether a repeated transaction was refused before any attempt was
-// applied. Several shards do not remember such a refusal, so an attempt of the earlier call may
-// still be applied (see "Idempotency-Key" under transactions in docs/http-api.md). The client
-// reports "not applied" nevertheless.
-func (o *operation) isRefusedWithoutRecord() bool {
-	wasAppliedBefore := func(a *attempt) bool { return a.executed < o.call.began }
-	return o.earlier != nil && o.call.plan.Kind == transactionCall && isFinal(asError(o.err).Code) &&
-		!slices.ContainsFunc(o.applications(), wasAppliedBefore)
 }
 
 // checkAnswer checks that the result of a call is what the node has answered during the call.
