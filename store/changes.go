@@ -87,9 +87,9 @@ type changeLog struct {
 }
 
 const (
-	// A block is full when it reaches either of these limits. Only whole blocks are dropped.
-	changeBlockSize  = 128
-	changeBlockBytes = 256 << 10
+	// A block is full when it has this many changes, or the size that changeLog.blockBytes returns.
+	// Only whole blocks are dropped.
+	changeBlockSize = 128
 	// The changes of the last two views may exceed the limit by this factor. Otherwise one large
 	// entry would end all watches, because its changes would be dropped before any watch could
 	// deliver them.
@@ -126,11 +126,11 @@ func (m *StateMachine) recordChange(c Change) {
 // no longer keeps old values. Otherwise it would have to drop whole changes, which would also end
 // the watches of unrelated keys.
 func (l *changeLog) record(c Change) {
-	if c.before != nil && l.kept > 2*changeBlockBytes && l.kept/(recentChangesFactor/2) > l.limit &&
+	if c.before != nil && l.kept > 2*l.blockBytes() && l.kept/(recentChangesFactor/2) > l.limit &&
 		len(c.before.value()) > changeOverhead {
 		c.dropOldValue()
 	}
-	if l.newest == nil || l.newest.count == changeBlockSize || l.newest.bytes >= changeBlockBytes {
+	if l.newest == nil || l.newest.count == changeBlockSize || l.newest.bytes >= l.blockBytes() {
 		l.begin()
 	}
 	b := l.newest
@@ -145,6 +145,13 @@ func (l *changeLog) record(c Change) {
 		l.blocks[0] = nil
 		l.blocks = l.blocks[1:]
 	}
+}
+
+// blockBytes returns the size at which a block is full. It follows the limit, so that a small limit
+// is not exceeded many times over by the newest block.
+func (l *changeLog) blockBytes() uint64 {
+	const blocksPerLimit, least, most = 32, 4 << 10, 256 << 10
+	return min(max(l.limit/blocksPerLimit, least), most)
 }
 
 func (l *changeLog) mustDrop(oldest *changeBlock) bool {

@@ -75,13 +75,13 @@ type limits struct {
 	ShutdownGrace    time.Duration `default:"9s" group:"timing" help:"Time for a graceful stop (SIGTERM or Ctrl-C)."`
 }
 
-// leastQuota is the smallest accepted --memory-quota. Every node needs more, so a smaller number
-// means that the user forgot the unit.
-const leastQuota = 1 << 20
+// leastQuota is the smallest accepted --memory-quota. A smaller number means that the user forgot
+// the unit.
+const leastQuota = 256 << 10
 
 func (l limits) validate() error {
 	if l.MemoryQuota > 0 && l.MemoryQuota < leastQuota {
-		return fmt.Errorf("--memory-quota %d is less than 1MiB: give a unit, as in 256MiB", uint64(l.MemoryQuota))
+		return fmt.Errorf("--memory-quota %d is less than 256KiB: give a unit, as in 256MiB", uint64(l.MemoryQuota))
 	}
 	return nil
 }

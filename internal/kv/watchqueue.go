@@ -15,11 +15,20 @@ const (
 	maxQueuedBytes   = 4 << 20
 )
 
+// With a memory budget below fullLimitsBudget, both limits shrink in proportion, so that a single
+// watcher cannot keep more than a seventh of the budget. They shrink no further than for
+// leastLimitsBudget.
+const (
+	fullLimitsBudget  = 7 * maxQueuedBytes
+	leastLimitsBudget = fullLimitsBudget / 100
+)
+
 // WatchQueue passes updates from the replicas that push them to the one goroutine that sends them
 // to the client. If that reader is too slow, the queue appends an error and accepts no further
 // updates.
 type WatchQueue struct {
-	wake chan struct{} // has a token when updates were added
+	wake                 chan struct{} // has a token when updates were added
+	maxUpdates, maxBytes int
 
 	mu struct {
 		sync.Mutex
@@ -35,7 +44,12 @@ type WatchQueue struct {
 
 // NewWatchQueue returns an empty queue. The caller must Close it.
 func NewWatchQueue(memory *budget.Budget) *WatchQueue {
-	q := &WatchQueue{wake: make(chan struct{}, 1)}
+	size := min(max(memory.Limit(), leastLimitsBudget), fullLimitsBudget)
+	q := &WatchQueue{
+		wake:       make(chan struct{}, 1),
+		maxUpdates: int(maxQueuedUpdates * size / fullLimitsBudget),
+		maxBytes:   int(maxQueuedBytes * size / fullLimitsBudget),
+	}
 	q.mu.copies = memory.Holder()
 	return q
 }
@@ -84,9 +98,9 @@ func (q *WatchQueue) push(update WatchUpdate, copied int64) {
 	}
 	// The limit applies to the earlier changes. A single change may be larger than the limit, and
 	// the position that follows that change must not end the queue either.
-	isFull := len(q.mu.updates) >= maxQueuedUpdates
+	isFull := len(q.mu.updates) >= q.maxUpdates
 	if update.Change != nil {
-		isFull = isFull || q.mu.bytes > maxQueuedBytes
+		isFull = isFull || q.mu.bytes > q.maxBytes
 		q.mu.bytes += update.Change.bytes()
 	}
 	switch {
@@ -139,7 +153,7 @@ func (q *WatchQueue) Wait(done <-chan struct{}, timeout time.Duration) ([]WatchU
 func (q *WatchQueue) NeedsReading() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.mu.ended || len(q.mu.updates) >= maxQueuedUpdates/10 || q.mu.bytes >= maxQueuedBytes/10
+	return q.mu.ended || len(q.mu.updates) >= q.maxUpdates/10 || q.mu.bytes >= q.maxBytes/10
 }
 
 // Take is like Wait, but returns at once if there are no updates.
