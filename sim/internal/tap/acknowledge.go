@@ -48,7 +48,7 @@ func (s *shard) checkSuccess(q *request, a *reply) bool {
 // replies.
 func (s *shard) checkDisk(q *request, t *termState, o overlap) {
 	if o == noOverlap {
-		s.sampleDisk(q.to)
+		s.compareDisk(q.to)
 		return
 	}
 	if image := s.compareDisk(q.to); image != nil && o == conflicting {

@@ -57,7 +57,7 @@ func (s *shard) promiseUpTo(t *termState, index uint64) {
 		for i := index; i > t.synced && t.log[i] == t.term; i-- {
 			s.known.node(t.leader).hold(i, t.term, t.term)
 		}
-		s.sampleDisk(t.leader)
+		s.compareDisk(t.leader)
 	}
 	t.synced = index
 	s.commitSynced(t)

@@ -61,16 +61,6 @@ func (s *shard) auditVote(n *node, image nodedisk.Image) {
 	}
 }
 
-// sampleDisk compares the node's disk with its promises, for one in DurableEvery acknowledgements.
-// The first ones are checked more often, so that a serious bug is found early.
-func (s *shard) sampleDisk(node string) {
-	s.report.acks++
-	early := s.report.acks < s.report.config.DurableEvery && s.report.acks&(s.report.acks-1) == 0
-	if early || s.report.acks%s.report.config.DurableEvery == 0 {
-		s.compareDisk(node)
-	}
-}
-
 // compareDisk compares the node's disk with its promises. It returns the data on the disk, or nil
 // if it is not known.
 func (s *shard) compareDisk(node string) *nodedisk.Image {

@@ -31,13 +31,9 @@ type Config struct {
 	// Signal, if not nil, is called for each Signal at the moment when the bytes that reveal it are
 	// sent.
 	Signal func(Signal)
-	// Durable returns the part of a replica's directory that would survive a power loss now. It is
-	// slow, so ordinarily only one in DurableEvery acknowledgements is checked with it. If Durable
-	// is nil, the tap never reads disks.
+	// Durable returns the part of a replica's directory that would survive a power loss now. Every
+	// acknowledgement is checked with it. If Durable is nil, the tap never reads disks.
 	Durable func(shard wire.Shard, node string) (nodedisk.Image, error)
-	// DurableEvery is the sampling interval for Durable. 1 checks every acknowledgement, and 0
-	// means the default of 256.
-	DurableEvery int
 }
 
 // Tap reads the Raft connections of a network. It implements vnet.Tap. It is not safe for
@@ -59,7 +55,6 @@ type reporter struct {
 	fewestVoters int             // the minimum number of voters that a move must leave
 	failed       map[string]int
 	reached      map[string]int
-	acks         int           // number of acknowledgements so far
 	now          timeline.Time // time of the current message
 	messages     []*traceviewer.Message
 	current      *traceviewer.Message // the message that is being checked, or nil
@@ -72,9 +67,6 @@ var _ vnet.Tap = (*Tap)(nil)
 func New(c Config) *Tap {
 	if c.PeerPort == 0 {
 		c.PeerPort = 7080
-	}
-	if c.DurableEvery == 0 {
-		c.DurableEvery = 256
 	}
 	r := &reporter{
 		config:       c,

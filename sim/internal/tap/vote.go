@@ -103,7 +103,7 @@ func (s *shard) voted(q *request, a *reply) {
 	if s.known.leads(q.from, q.Term) && s.known.votesFor(c, q.from, q.Term) > c.quorum() {
 		s.report.reach("vote granted after the election was won")
 	}
-	s.sampleDisk(q.to)
+	s.compareDisk(q.to)
 }
 
 func (s *shard) preVoted(q *request, a *reply) {

@@ -26,7 +26,7 @@ func newPlay(t *testing.T, durable func(shard wire.Shard, node string) (nodedisk
 	p := &play{t: t, links: map[[2]string]uint64{}}
 	p.tap = New(Config{
 		Fail:   func(oracle, detail string) { p.found = append(p.found, oracle+": "+detail) },
-		Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d", "e"}}, Durable: durable, DurableEvery: 1,
+		Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d", "e"}}, Durable: durable,
 	})
 	for _, n := range []string{"a", "b", "c", "d", "e"} {
 		p.tap.Started(0, n)
