@@ -140,23 +140,31 @@ func (t *sentTransaction) apply(operations []wire.BatchOperation) error {
 	return nil
 }
 
-// race sends a transaction and, at another node, a concurrent request for the same keys, which may
-// find them locked. One of the two serial orders must explain both replies.
+// race sends two requests for the same keys at about the same time, to different nodes. One of the
+// two serial orders must explain both replies. Each request can be of any kind, but the first is
+// mostly a transaction, because the second may then find the keys locked.
 func (o *owner) race() {
 	keys := o.drawKeys(2 + o.random.IntN(2))
-	t, rival := o.newTransaction(keys), o.drawRival(keys)
+	reversed := slices.Clone(keys[o.random.IntN(2):]) // reversed, so that the rival has a different primary key
+	slices.Reverse(reversed)
+	t, isTransaction := o.newTransaction(keys), o.random.IntN(3) > 0
+	sendFirst, sendSecond := func() judgment { return t.send(o.own) }, o.drawRival(reversed, o.client)
+	if !isTransaction {
+		sendFirst = o.drawRival(keys, o.own)
+	}
 	delay := time.Duration(o.random.Int64N(int64(o.raceTime) + 1))
 	var second judgment
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		time.Sleep(delay)
-		second = rival()
+		second = sendSecond()
 	})
-	first := t.send(o.own)
-	o.raceTime = min(time.Since(t.called)*2/3, 50*time.Millisecond)
+	began := time.Now()
+	first := sendFirst()
+	o.raceTime = min(time.Since(began)*2/3, 50*time.Millisecond)
 	sending.Wait()
 	o.report(judgeInAnyOrder(keys, first, second))
-	o.succeededIf(t.err == nil && t.isPredictable(), Raced)
+	o.succeededIf(isTransaction && t.err == nil && t.isPredictable(), Raced)
 	var reads []wire.BatchOperation
 	for _, k := range keys {
 		reads = append(reads, wire.BatchOperation{Op: "get", Key: []byte(k.name)})
@@ -164,24 +172,46 @@ func (o *owner) race() {
 	o.execute(TransactionIsolation, sendAsBatch, reads...)
 }
 
-// drawRival returns a function that sends a random request. The request takes effect atomically,
-// and affects only the given keys.
-func (o *owner) drawRival(keys []*ownedKey) func() judgment {
+// drawRival returns a function that sends a random request with the client c. The request takes
+// effect atomically, and affects only the given keys.
+func (o *owner) drawRival(keys []*ownedKey, c *client.Client) func() judgment {
 	k, called := oneOf(o.random, keys...), time.Now()
-	switch draw := o.random.IntN(8); {
-	case draw < 3:
-		reversed := slices.Clone(keys[o.random.IntN(2):]) // reversed, so that the rival has a different primary key
-		slices.Reverse(reversed)
-		t := o.newTransaction(reversed)
-		return func() judgment { return t.send(o.client) }
-	case draw == 3 && len(o.keysWith(k.name)) == 1:
+	switch draw := o.random.IntN(12); {
+	case draw < 4:
+		t := o.newTransaction(keys)
+		return func() judgment { return t.send(c) }
+	case draw == 4 && len(o.keysWith(k.name)) == 1 && c == o.client: // only one goroutine may use plain HTTP
 		o.deleted = append(o.deleted, k.name)
 		return func() judgment { return o.deleteAsPrefix(k) }
+	case draw == 5:
+		return func() judgment { return o.listAsRival(c, client.ListOptions{Snapshot: true}, keys) }
+	case draw == 6: // an ordinary listing may read each key at another moment
+		return func() judgment { return o.listAsRival(c, client.ListOptions{}, []*ownedKey{k}) }
 	}
-	op, send := o.drawCall(k, false), oneOf[sender](o.random, sendAsCalls, sendAsCalls, sendAsBatch)
+	op, send := o.drawCall(k, true), oneOf[sender](o.random, sendAsCalls, sendAsCalls, sendAsBatch)
 	return func() judgment {
-		r := send(o.client, []wire.BatchOperation{op})[0]
+		r := send(c, []wire.BatchOperation{op})[0]
 		return func() error { return k.apply(WriteResult, op, r, called) }
+	}
+}
+
+// listAsRival lists the sole writer's keys. The judgment checks the given keys, which the listing
+// must show as they were at a single moment.
+func (o *owner) listAsRival(c *client.Client, options client.ListOptions, keys []*ownedKey) judgment {
+	options.Prefix, options.Consistency = o.prefix, wire.Linearizable
+	items, err := listItems(c, options)
+	if o.check(err); err != nil {
+		return func() error { return nil }
+	}
+	return func() (wrong error) {
+		for _, k := range keys {
+			var found *client.Item
+			if i := slices.IndexFunc(items, func(item client.Item) bool { return item.Key == k.name }); i >= 0 {
+				found = &items[i]
+			}
+			wrong = errors.Join(wrong, k.shows(ListingExact, found, k.current, true))
+		}
+		return wrong
 	}
 }
 

@@ -91,7 +91,7 @@ func Promises() map[Promise]string {
 			"with values unless they are left out",
 		ListingSnapshot: "a snapshot listing has no part of a transaction without the rest, " +
 			"and no write without all earlier ones",
-		TransactionIsolation: "a write on the keys of a running transaction takes effect before or after it",
+		TransactionIsolation: "of two concurrent requests for the same keys, one takes effect before the other",
 		IdempotencyReuse:     "another request under a used idempotency key is refused",
 		OperationLookup:      "an answered write is found by its idempotency key, with its result",
 		ExpiryKept:           "each write sets, keeps or clears the expiry as documented, and each read shows it",
