@@ -203,6 +203,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability", "client/wire"}, none},
 		"internal/testkit/wasmbuild":   {[]string{"internal/atomicfile"}, none},
 		"internal/clienttest":          {none, none},
+		"internal/routertest":          {none, none},
 		"internal/archtest":            {none, none},
 		"internal/atomicfile":          {none, none},
 		// for the command lines of all programs

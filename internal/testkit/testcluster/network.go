@@ -112,6 +112,17 @@ func (l *Links) CutOff(hosts ...string) {
 	}
 }
 
+// Reset closes the connections between one host and all other hosts. New connections work.
+func (l *Links) Reset(host string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, link := range l.all {
+		if link.from == host || link.to == host {
+			link.Close()
+		}
+	}
+}
+
 // SlowDown makes one host send with a delay on the connections that it has opened; "": no host.
 func (l *Links) SlowDown(host string) { l.slow.Store(host) }
 

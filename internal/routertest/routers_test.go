@@ -1,0 +1,72 @@
+package routertest
+
+import (
+	"maps"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/internal/testkit/randomtest"
+)
+
+// unjudged counts the scenarios whose history cannot be checked, because the witness had a gap.
+const unjudged = "scenario without a witness"
+
+func TestRandomRouters(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // saves a tenth of the CPU time
+	covered := &coverage{counts: map[string]int{}}
+	randomtest.Run(t, 4, rapid.Custom(drawScenario), func(t *testing.T, s scenario) error {
+		return runScenario(t, s, covered)
+	})
+	for _, name := range slices.Sorted(maps.Keys(covered.counts)) {
+		t.Logf("%8d %s", covered.counts[name], name)
+	}
+	covered.check(t)
+}
+
+// coverage counts what has happened in all scenarios. It is safe for concurrent use.
+type coverage struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (c *coverage) add(name string, count int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counts[name] += count
+}
+
+// check fails the test if the scenarios no longer reach what they are meant to test.
+func (c *coverage) check(t *testing.T) {
+	t.Helper()
+	scenarios := c.counts["scenario"]
+	if c.counts[unjudged] > 2+scenarios/10 {
+		t.Errorf("the witness had a gap in %d of %d scenarios", c.counts[unjudged], scenarios)
+	}
+	// For each number of scenarios, what all but certainly happens in so many scenarios.
+	expected := map[int][]string{
+		1: {"operation", "single", "transaction", "replay", "snapshot listing", "watch event"},
+		40: {
+			"batch", "concurrent", "listing without the client", "split", "transfer", "outcome unknown",
+		},
+		200: {
+			"largest value", "refusal value-too-large", "refusal overloaded", "refusal no-leader",
+			"refusal too-many-writers", "refusal idempotency-store-full",
+		},
+		1000: {
+			"request timeout", "leader wait", "refusal watch-too-slow", "repetition after the lifetime",
+			"probe largest value", "probe largest batch", "probe largest transaction", "probe watch history",
+			"probe watch in pages",
+		},
+	}
+	for enough, names := range expected {
+		for _, name := range names {
+			if scenarios >= enough && c.counts[name] == 0 {
+				t.Errorf("%q has not happened in %d scenarios", name, scenarios)
+			}
+		}
+	}
+}
