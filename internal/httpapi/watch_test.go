@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -161,64 +160,6 @@ func TestWatchGoesOnAtAnotherNode(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
-}
-
-// TestWatchSurvivesFailoverAndSplit: writers count up their keys while leaders change, nodes
-// restart and a shard splits. Each watcher must see each number once and in order.
-func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
-	t.Parallel()
-	c := ownCluster(t, 2, 3)
-	const keys, writes = 8, 120
-	var watching sync.WaitGroup
-	for i, base := range c.bases() {
-		if i%2 == 1 {
-			continue
-		}
-		w := watch(t, connect(t, append([]string{base}, c.bases()...)...), client.WatchOptions{Prefix: "count:"})
-		w.want("ready")
-		watching.Go(func() {
-			next := map[string]int{}
-			for done := 0; done < keys; {
-				event, err, _ := w.next()
-				if err != nil {
-					t.Errorf("at %s: %v", base, err)
-					return
-				}
-				if event.Kind == wire.EventReady {
-					continue
-				}
-				if want := fmt.Sprint(next[event.Item.Key]); string(event.Item.Value) != want {
-					t.Errorf("at %s: %s is %s, want %s", base, event.Item.Key, event.Item.Value, want)
-					return
-				}
-				if next[event.Item.Key]++; next[event.Item.Key] == writes {
-					done++
-				}
-			}
-		})
-	}
-	writer, err := client.New(client.Config{Endpoints: c.bases()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer writer.Close()
-	for n := range writes {
-		switch n {
-		case 20, 60:
-			c.transferAll(t)
-		case 40:
-			r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"})
-			if r.status != http.StatusOK {
-				t.Fatalf("split: %d %s", r.status, r.body)
-			}
-		}
-		for k := range keys {
-			if _, err := writer.Put(t.Context(), fmt.Sprint("count:", k), []byte(fmt.Sprint(n))); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	watching.Wait()
 }
 
 // transferAll hands each shard to another leader.

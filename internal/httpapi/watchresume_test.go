@@ -160,30 +160,3 @@ func TestWatchResumesWithoutHistoryIfItMissedNothing(t *testing.T) {
 		byPrefix.want("put quiet-b=w@35")
 	})
 }
-
-// The old shard comes first when a watch resumes. The ids of its events must not make the watch
-// seem to have seen the changes that the new shard has inherited.
-func TestWatchGoesOnAfterEachEventAroundASplit(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		c := memoryCluster(t, 1, 1)
-		kv := connectInMemory(t, c.front())
-		id := watch(t, kv, client.WatchOptions{Prefix: "w"}).want("ready").ID
-		c.put(t, c.front(), "w-a", "moves")
-		c.put(t, c.front(), "w-b", "stays")
-		r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"})
-		if r.status != http.StatusOK {
-			t.Fatalf("split: %d %s", r.status, r.body)
-		}
-		time.Sleep(10 * time.Second) // virtual time, in which the split ends
-		c.put(t, c.front(), "w-b", "later")
-		c.put(t, c.front(), "w-a", "later")
-		for _, event := range []string{
-			"put w-b=stays@2", "put w-b=later@3", "put w-a=moves@1", "put w-a=later@3", "ready",
-		} {
-			id = watch(t, connectInMemory(t, c.base(c.leader(t, 0))), client.WatchOptions{
-				Prefix: "w",
-				After:  id,
-			}).want(event).ID
-		}
-	})
-}

@@ -62,18 +62,6 @@ func TestCommitGivesTheResultsOfOtherTransactions(t *testing.T) {
 	})
 }
 
-func TestComparisonsOfAllShardsCount(t *testing.T) {
-	run(t, "two phases", func(t *testing.T, c *cluster) {
-		txn := incrementBoth()
-		txn.Compare = []store.Comparison{
-			{Kind: store.IsAbsent, Key: []byte("k0")},
-			{Kind: store.IsPresent, Key: []byte("k1")},
-		}
-		equal(t, c.transact("", txn), "")
-		c.wantValue(t, "", "k0", "k1")
-	})
-}
-
 func TestCommitCountsTheComparisonsOfAllShards(t *testing.T) {
 	for holds, want := range map[[2]bool]store.Decision{
 		{true, true}: store.ExecuteThen, {false, true}: store.ExecuteElse, {true, false}: store.ExecuteElse,
