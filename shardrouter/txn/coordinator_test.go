@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -221,5 +222,18 @@ func TestRepeatedTransactionAlwaysCallsItsPrimaryShard(t *testing.T) {
 			}
 			equal(t, c.transact("i", all(kv.Increment, "k1", "k0")), "replayed")
 		})
+	}
+}
+
+// A leader that has no memory for a new writer or idempotency key refuses already the prepare. That
+// is no conflict, so further attempts are useless, and the client must learn the reason.
+func TestPrepareWithoutMemoryForRetriesIsNoConflict(t *testing.T) {
+	for _, code := range []store.Code{store.WritersFull, store.IdempotencyFull} {
+		refused := new(participant)
+		refused.applied.Result.Code = code
+		_, err := decide([]*participant{refused})
+		if ended, ok := errors.AsType[*replayedError](err); !ok || ended.result.Code != code {
+			t.Errorf("a prepare with the result %v ends the attempt with: %v", code, err)
+		}
 	}
 }

@@ -175,7 +175,7 @@ func decide(participants []*participant) (store.Decision, error) {
 					"shard %d did not answer in time, and nothing was executed (%s): try again", p.shard, failed.Detail)
 			}
 			return 0, p.err
-		case result.Replayed:
+		case result.Replayed, result.Code.RefusesRetry():
 			return 0, &replayedError{result}
 		case result.Code == store.ReadsTooMuch:
 			return 0, kv.Refusal(result)
