@@ -199,6 +199,21 @@ func TestG7EndsWhileATermIsHeld(t *testing.T) {
 	})
 }
 
+// TestG7EndsWhileACandidacyIsEnded: a node can be closed while one of its tasks waits for raft's
+// main loop, which waits until the disk takes a term.
+func TestG7EndsWhileACandidacyIsEnded(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := shardWithoutElections(t)
+		c := s.nodes[1]
+		s.votes[1].fail(syscall.EIO)
+		c.life.tasks.Go(func() { c.guard.Instance().EndCandidacy(c.ctx, "n2", c.raft().CurrentTerm()+1) })
+		eventually(t, "the failed write to be noticed", func() bool { return c.disk.State() == raftstore.DiskFull })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		must(t, c.Close(ctx))
+	})
+}
+
 // TestG7StalledDiskOnTheLeader: raft's heartbeats need no disk, so such a leader would stay leader.
 // Here it stops sending, the others elect and serve, and it recovers by itself.
 func TestG7StalledDiskOnTheLeader(t *testing.T) {

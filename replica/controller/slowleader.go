@@ -220,7 +220,7 @@ func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
 	if instance := s.guard.Instance(); instance != nil && instance.Raft().CurrentTerm() == term {
 		// If this replica is already a candidate whose pre-votes were refused, it would wait for
 		// its election timeout. Make it a follower first, so that it can start a new election now.
-		instance.EndCandidacy(leader, term)
+		instance.EndCandidacy(s.ctx, leader, term)
 		s.elections.call(s.ctx, instance)
 	}
 }

@@ -151,10 +151,12 @@ func (in *Instance) Deliver(ctx context.Context, command any) bool {
 }
 
 // EndCandidacy turns this replica from a candidate back into a follower of the given leader, by
-// giving raft a heartbeat in that leader's name.
-func (in *Instance) EndCandidacy(leader string, term uint64) {
-	in.transport.giveToMainLoop(&raft.AppendEntriesRequest{RPCHeader: Header(leader), Term: term})
-	in.transport.awaitMainLoop()
+// giving raft a heartbeat in that leader's name. It gives up when ctx ends, because raft's main
+// loop may be waiting for a failed disk, or may have ended while it waited.
+func (in *Instance) EndCandidacy(ctx context.Context, leader string, term uint64) {
+	if in.Deliver(ctx, &raft.AppendEntriesRequest{RPCHeader: Header(leader), Term: term}) {
+		in.Deliver(ctx, nil) // waits until raft has processed the heartbeat: see awaitMainLoop
+	}
 }
 
 // SendTimeoutNow tells a voter to start an election. It needs neither raft's main loop nor the
