@@ -70,6 +70,12 @@ func allowedSleeps() map[string]allowedSleep {
 		"jepsen-lite/proxy_leader_test.go": {1, "polls who leads, until the context ends"},
 		"internal/httpapi/harness_test.go": {2, "polls conditions until a deadline"},
 		"replica/controller/bench_test.go": {1, "paces writers in virtual time"},
+		"replica/controller/random_clients_test.go": {
+			2, "delays calls and polls conditions, in virtual time",
+		},
+		"replica/controller/random_faults_test.go": {
+			1, "lets a fault last, in virtual time",
+		},
 		"internal/httpserver/http2_test.go": {
 			2, "polls conditions until a deadline; a handler is silent for longer than a timeout",
 		},
