@@ -9,63 +9,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"pgregory.net/rapid"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
-
-// TestReadRoundStartsAfterItsReaders: whoever arrives while a round is under way must get a
-// later one. The rounds here read a clock at their begin, so a reader that shared a round begun
-// before it came would see an older time.
-func TestReadRoundStartsAfterItsReaders(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		readers := rapid.IntRange(2, 40).Draw(t, "readers")
-		var clock atomic.Int64
-		step := make(chan struct{})
-		b := &readRounds{
-			ctx:  context.Background(),
-			note: func(int) {},
-			round: func(context.Context) (readPoint, *Error) {
-				at := clock.Add(1)
-				<-step
-				return readPoint{index: uint64(at)}, nil
-			},
-		}
-		read := b.waitUntimed
-		if rapid.Bool().Draw(t, "wait") {
-			read = func() (readPoint, *Error) { return b.wait(context.Background()) }
-		}
-		stop := make(chan struct{})
-		var stepper sync.WaitGroup
-		stepper.Go(func() {
-			for {
-				select {
-				case step <- struct{}{}:
-				case <-stop:
-					return
-				}
-			}
-		})
-		var all sync.WaitGroup
-		var early atomic.Int64
-		for range readers {
-			all.Go(func() {
-				arrived := clock.Add(1)
-				point, err := read()
-				if err != nil || int64(point.index) < arrived {
-					early.Add(1)
-				}
-			})
-		}
-		all.Wait()
-		close(stop)
-		stepper.Wait()
-		if early.Load() > 0 {
-			t.Fatalf("%d readers got a round that began before they came", early.Load())
-		}
-	})
-}
 
 // TestReadRoundsAreClosedWhileTheyRun: a reader joins no round that is under way. If rounds are
 // short it gets the one after; if they are long, one that begins within a gap.

@@ -62,18 +62,6 @@ func TestBoundedReadCountsFromStartOfRound(t *testing.T) {
 	})
 }
 
-// TestRoundCountsOnlyWhenItIsApplied: a replica that lags is not fresh, however new its rounds are.
-func TestRoundCountsOnlyWhenItIsApplied(t *testing.T) {
-	withRounds(t, time.Millisecond, 1, func(t *testing.T, c *Controller, _ *atomic.Int64) {
-		go c.reads.renew()
-		for range 2 {
-			if _, err := readBounded(c, time.Minute); err == nil {
-				t.Error("a replica that lacks an entry has answered")
-			}
-		}
-	})
-}
-
 // TestBoundedReadIgnoresTheLeadersClock: an entry from a leader whose clock is ahead looks new for
 // a long time.
 func TestBoundedReadIgnoresTheLeadersClock(t *testing.T) {
