@@ -1,8 +1,12 @@
 package raftguard
 
 import (
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
@@ -31,4 +35,33 @@ func TestG8SnapshotAfterHalfDoneTruncation(t *testing.T) {
 		s.Repair()
 		s.mustAppend(term+1, last+1, noop(term+1, last+2))
 	})
+}
+
+// TestG8ReplacementWaitsForTheDisk: raft cannot stop while it waits until the disk takes a term.
+// That is no reason to stop the node, which would fail this test.
+func TestG8ReplacementWaitsForTheDisk(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, term, last := newFollower(t)
+		s.stores.Votes.StableStore = votesThatFail{s.stores.Votes.StableStore, time.Now().Add(5 * closeTimeout / 2)}
+		s.handle.Instance().Deliver(t.Context(), &raft.AppendEntriesRequest{RPCHeader: Header("n0"), Term: term + 1})
+		synctest.Wait()
+		s.replaceRaft("the test wants it", nil)
+		s.cfg.Disk.Probe(0)
+		if !s.accepts(term+1, term, noop(term+1, last+1)) {
+			t.Error("the new instance refuses an entry")
+		}
+	})
+}
+
+// votesThatFail refuses all writes until some time.
+type votesThatFail struct {
+	raft.StableStore
+	until time.Time
+}
+
+func (v votesThatFail) Set(key, value []byte) error {
+	if time.Now().Before(v.until) {
+		return syscall.EIO
+	}
+	return v.StableStore.Set(key, value)
 }

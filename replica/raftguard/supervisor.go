@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
 // Supervisor starts the raft instance of a Handle, and replaces the instance when it is stuck. A
@@ -202,9 +204,7 @@ func (s *Supervisor) replaceRaft(reason string, fix func() error) {
 	s.cfg.Logger.Warn("replacing the raft instance", "reason", reason)
 	s.cfg.Repairs.Inc()
 	old := s.handle.instance.Swap(nil)
-	ctx, cancel := context.WithTimeout(s.handle.ctx, 10*time.Second)
-	defer cancel()
-	err := old.Close(ctx)
+	err := s.closeOld(old)
 	if err != nil && s.handle.ctx.Err() != nil {
 		// the replica is closing; put the instance back so that the controller's Close waits for it
 		s.handle.instance.Store(old)
@@ -222,4 +222,23 @@ func (s *Supervisor) replaceRaft(reason string, fix func() error) {
 		return
 	}
 	s.handle.instance.Store(in)
+}
+
+// closeTimeout is how long raft may take to stop while the disk is healthy.
+const closeTimeout = 10 * time.Second
+
+// closeOld closes an instance that is being replaced. Raft cannot stop while it waits for the disk,
+// so the time during which the disk hangs or fails does not count towards the timeout.
+func (s *Supervisor) closeOld(old *Instance) error {
+	for {
+		wasHealthy := s.cfg.Disk.State() == raftstore.DiskOK
+		ctx, cancel := context.WithTimeout(s.handle.ctx, closeTimeout)
+		err := old.Close(ctx)
+		hasTimedOut := err != nil && ctx.Err() != nil && s.handle.ctx.Err() == nil
+		cancel()
+		if !hasTimedOut || (wasHealthy && s.cfg.Disk.State() == raftstore.DiskOK) {
+			return err
+		}
+		s.cfg.Disk.Probe(0) // the goroutine that usually probes a failed disk is the caller of Repair
+	}
 }
