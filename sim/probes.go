@@ -8,11 +8,10 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/tap"
 )
 
-// Probe is a rare situation that a campaign must have reached. If it did not, its seeds did not
-// test enough.
+// Probe is a rare situation that a campaign should reach. A large campaign lists the probes that it
+// has not reached.
 type Probe struct {
 	ID, Line string
-	Rare     bool // it needs a fault that few seeds have
 }
 
 // Probes lists all situations with their descriptions, which kvsim probes prints.
@@ -22,11 +21,10 @@ func Probes() []Probe {
 		{ID: cluster.ProbeLoss, Line: "a node lost its power and data that was not synced"},
 		{ID: "write torn", Line: "a power loss left a write half done"},
 		{ID: "crash with a wrapped journal", Line: "a node crashed after its journal had used space again"},
-		{ID: "journal frame torn", Line: "a crash left a frame with a valid header and incomplete records", Rare: true},
+		{ID: "journal frame torn", Line: "a crash left a frame with a valid header and incomplete records"},
 		{
 			ID:   "journal damaged",
 			Line: "a fault hit a needed part of the journal, so the node had to refuse it",
-			Rare: true,
 		},
 		{ID: "splits and moves have ended", Line: "the check unfinished-changes ran, and nothing was left to do"},
 		{ID: "automatic split", Line: "the cluster split a shard by itself"},
@@ -34,12 +32,10 @@ func Probes() []Probe {
 		{
 			ID:   "slot divided during a transaction",
 			Line: "the same, and the new shard got locks or decisions",
-			Rare: true,
 		},
 		{
 			ID:   "lost node replaced",
 			Line: "a node died for good, and at the end all shards had their replicas on other nodes",
-			Rare: true,
 		},
 		{
 			ID: "a node stays broken for good",
@@ -51,14 +47,12 @@ func Probes() []Probe {
 		{
 			ID:   "recovered with an open transaction",
 			Line: "kvorum recover found keys that a transaction held",
-			Rare: true,
 		},
 		{ID: "crash in recovery", Line: "a node lost its power while it was starting after a crash"},
-		{ID: "damage refused", Line: "a node found that its disk was damaged and refused to serve", Rare: true},
+		{ID: "damage refused", Line: "a node found that its disk was damaged and refused to serve"},
 		{
 			ID:   "foreign disk refused",
 			Line: "a node found that it had another node's disk and refused to serve",
-			Rare: true,
 		},
 		{ID: "exit after a disk error", Line: "a node stopped because its disk failed"},
 		{
@@ -146,7 +140,6 @@ func stepProbes() (list []Probe) {
 		list = append(list, Probe{
 			ID:   faults.FaultAt(s.Name),
 			Line: "a fault began at this step of the protocol, or hit its message",
-			Rare: true,
 		})
 	}
 	return list

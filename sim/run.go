@@ -77,6 +77,9 @@ func (w *simulation) whyVacuous() string {
 		return fmt.Sprintf("%d writes were acknowledged before the faults ended, fewer than %d",
 			n, oracles.MinWritesWithFaults)
 	}
+	if w.Schedule.Shortage && w.Journal.Reached[oracles.ProbeModestWrite] == 0 {
+		return "no write of the modest application has succeeded"
+	}
 	return ""
 }
 

@@ -5,6 +5,7 @@ package sim_test
 import (
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,32 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 			}
 			for _, f := range l.Run(t.Context(), s, cluster.Options{}).Failures {
 				t.Errorf("%.3f s, %s: %s", f.At, f.Oracle, f.Detail)
+			}
+		})
+	}
+}
+
+// TestSchedulesOfKnownBugsFail runs the schedules that show bugs which are not fixed yet. Each must
+// fail as its field known_failure says. When the bug is fixed, remove that field and move the
+// schedule to testdata/regressions.
+func TestSchedulesOfKnownBugsFail(t *testing.T) {
+	names, err := filepath.Glob("testdata/known-bugs/*.json")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no schedules: %v", err)
+	}
+	l := openLab(t)
+	for _, name := range names {
+		t.Run(strings.TrimSuffix(filepath.Base(name), ".json"), func(t *testing.T) {
+			t.Parallel()
+			s, err := lab.ReadSchedule(name)
+			if err != nil || s.KnownFailure == nil {
+				t.Fatalf("the schedule is invalid, or has no known_failure: %v", err)
+			}
+			failures := l.Run(t.Context(), s, cluster.Options{}).Failures
+			if !slices.ContainsFunc(failures, func(f cluster.Failure) bool {
+				return s.KnownFailure.Matches(f.Oracle, f.Detail)
+			}) {
+				t.Errorf("the run lacks the failure %+v; it has %v", *s.KnownFailure, failures)
 			}
 		})
 	}

@@ -4,11 +4,13 @@ package sim_test
 
 import (
 	"hash/fnv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -33,6 +35,41 @@ func TestClientsAddMissingWrites(t *testing.T) {
 			}, cluster.Options{})
 			if r.Verdict != want || len(r.Failures) > 0 {
 				t.Errorf("%s after %d writes, %v; want %s", r.Verdict, r.Writes, r.Failures, want)
+			}
+		})
+	}
+}
+
+// TestRareFaultsAreHandled gives each class that a node must detect a schedule of its own, because
+// a campaign can lack such a class by chance. The probe shows that the node has noticed the damage.
+func TestRareFaultsAreHandled(t *testing.T) {
+	cases := map[string]struct{ fields, probe string }{
+		"bit-flip":         {`"for":"1s","nodes":["n2"],"mode":"identity.json"`, "damage refused"},
+		"read-flip":        {`"for":"250ms","nodes":["n2"],"mode":"identity.json","amount":0.5`, "damage refused"},
+		"record-flip":      {`"for":"1s","nodes":["n2"],"amount":0.5`, "damage refused"},
+		"swapped-disks":    {`"for":"3s","nodes":["n2","n3"]`, "foreign disk refused"},
+		"truncation":       {`"for":"1s","nodes":["n2"],"mode":"raft.db","amount":0.1`, "damage refused"},
+		"vanished-file":    {`"for":"1s","nodes":["n2"],"mode":"journal"`, "journal damaged"},
+		"wiped-disk":       {`"for":"1s","nodes":["n2"]`, "splits and moves have ended"},
+		"wiped-first-node": {`"for":"6s","nodes":["n1"]`, "splits and moves have ended"},
+	}
+	l := openLab(t)
+	for _, id := range faults.ClassesOf(faults.Detectable) {
+		t.Run(id, func(t *testing.T) {
+			t.Parallel()
+			c, found := cases[id]
+			if !found {
+				t.Fatal("this class has no schedule")
+			}
+			s, err := schedule.Read(strings.NewReader(`{"version":3,"seed":1,"nodes":3,"shards":1,"duration":"11s",
+			"workload":{"clients":3,"keys":3,"rate":20},"faults":[{"id":"` + id + `","at":"4s",` + c.fields + `}]}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := l.Run(t.Context(), s, cluster.Options{})
+			if r.Fired[id] == 0 || r.Reached[c.probe] == 0 || r.Verdict != sim.Good {
+				t.Errorf("fired %v, reached %q %d times, %s: %v",
+					r.Fired, c.probe, r.Reached[c.probe], r.Verdict, r.Failures)
 			}
 		})
 	}

@@ -104,7 +104,7 @@ func runSeeds(t *testing.T, from, to uint64) {
 		}
 		if s.Judged() {
 			t.Errorf("%d leader changes (median), %.0f %% with a snapshot installed, %.0f %% with a restart after a "+
-				"loss; in too few seeds: %v", s.Leaders, 100*s.Installs, 100*s.Losses, s.Dead)
+				"loss", s.Leaders, 100*s.Installs, 100*s.Losses)
 		}
 	}
 }

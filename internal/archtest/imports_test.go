@@ -178,7 +178,7 @@ func importRules() map[string]importRule {
 				"linearizability", "client/wire", "store", "internal/testkit/workload", "internal/testkit/nodedisk",
 				"internal/network", "internal/peer", "internal/placement", "internal/testkit/commitlog",
 				"internal/testkit/model", "internal/testkit/patch", "internal/cli", "internal/testkit/testrun",
-				"internal/testkit/wasmbuild/wasm",
+				"internal/testkit/wasmbuild/wasm", "internal/await",
 			},
 			[]string{
 				"github.com/hashicorp/go-msgpack", "github.com/tetratelabs/wazero", "github.com/zeebo/xxh3",

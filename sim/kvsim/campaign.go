@@ -91,6 +91,9 @@ func (c *campaignCmd) prepare(p *program) (*lab.Lab, *lab.Patch, error) {
 	return l, patch, nil
 }
 
+// failuresShown is the number of failures that a campaign prints for one seed.
+const failuresShown = 4
+
 // runSeeds shows the progress, names each failed seed at once, and writes the schedules of all
 // seeds that are not good.
 func (c *campaignCmd) runSeeds(p *program, l *lab.Lab, patch *lab.Patch, campaign lab.Campaign) []*sim.Result {
@@ -98,8 +101,8 @@ func (c *campaignCmd) runSeeds(p *program, l *lab.Lab, patch *lab.Patch, campaig
 	defer stop()
 	campaign.Find = c.Find
 	campaign.Done = func(s *schedule.Schedule, r *sim.Result) bool {
-		if r.Verdict == sim.Failed {
-			p.say("seed %d: %s", s.Seed, listed(r.Oracles()))
+		for _, f := range r.Failures[:min(len(r.Failures), failuresShown)] {
+			p.say("seed %d: %s: %.300s", s.Seed, f.Oracle, f.Detail)
 		}
 		progress.Add(1)
 		if r.Verdict != sim.Good && c.Out != "" {
@@ -166,11 +169,8 @@ func printSummary(w io.Writer, s lab.Summary) {
 	}
 	table(t, "fault", s.Fired)
 	table(t, "situation", s.Reached)
-	if len(s.Dead) > 0 {
-		fmt.Fprintf(t, "\nin too few seeds:\t%s\n", strings.Join(s.Dead, ", "))
-	}
-	if len(s.Scarce) > 0 {
-		fmt.Fprintf(t, "\nin few seeds, perhaps by chance:\t%s\n", strings.Join(s.Scarce, ", "))
+	if len(s.Missing) > 0 {
+		fmt.Fprintf(t, "\nin no seed, perhaps by chance:\t%s\n", strings.Join(s.Missing, ", "))
 	}
 	_ = t.Flush()
 	s.Met.Print(w)

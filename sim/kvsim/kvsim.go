@@ -48,7 +48,7 @@ Exit codes:
   1  a check failed; for hunt and mutants: a mutant survived; for twice and replay:
      the same program gave a different run
   2  wrong usage, or the patch does not apply, does not build, or changes nothing that the nodes run
-  3  undecided, or the run proves nothing (too few writes, or a fault or situation never occurred)
+  3  undecided, or the run proves nothing (too few writes, elections, snapshots or power losses)
 "go run" turns each exit code other than 0 into 1. To get the exit codes, use bin/kvsim from "make build".`
 
 type commands struct {
@@ -63,7 +63,7 @@ type commands struct {
 	Worker   workerCmd   `cmd:"" hidden:""`
 	Faults   faultsCmd   `cmd:"" help:"List the faults that can be simulated."`
 	Oracles  oraclesCmd  `cmd:"" help:"List the checks (oracles)."`
-	Probes   probesCmd   `cmd:"" help:"List the rare situations (probes) that a campaign must have reached."`
+	Probes   probesCmd   `cmd:"" help:"List the rare situations (probes) that a campaign should reach."`
 }
 
 // program holds what all commands use.
@@ -139,6 +139,7 @@ type runFlags struct {
 	Faults   string        `default:"swarm" help:"Faults, separated by commas (names: kvsim faults). swarm: each seed selects some; all: every fault that kvorum must tolerate; none (default ${default})."`
 
 	Grow     bool     `help:"In every seed shards split, a node joins and replicas move (default: in some seeds of swarm)."`
+	Shortage bool     `help:"In every seed something runs short: bandwidth, memory or connections. Many such seeds fail because of known bugs (see docs/simulator.md)."`
 	Features []string `help:"Features that the clients use, separated by commas, such as locks,watches (default: each seed selects a few)."`
 }
 
@@ -163,6 +164,9 @@ func (w runFlags) options() string {
 	if w.Grow {
 		text += " --grow"
 	}
+	if w.Shortage {
+		text += " --shortage"
+	}
 	if w.Features != nil {
 		text += " --features " + strings.Join(w.Features, ",")
 	}
@@ -170,11 +174,14 @@ func (w runFlags) options() string {
 }
 
 func (w runFlags) defaults() (schedule.Defaults, error) {
-	d := schedule.Defaults{Duration: w.Duration, AlwaysGrow: w.Grow, Features: w.Features}
+	d := schedule.Defaults{Duration: w.Duration, AlwaysGrow: w.Grow, Features: w.Features, Shortage: w.Shortage}
 	if _, err := workload.FeaturesNamed(w.Features); err != nil {
 		return d, cli.UsageError{Err: err}
 	}
 	switch {
+	case w.Shortage && w.options() != " --shortage":
+		return d, cli.Usagef("--shortage chooses the cluster, the clients and the faults itself: leave out the " +
+			"other flags, or edit the schedule of a seed")
 	case (w.Shards != nil && *w.Shards < 1) || (w.Nodes != nil && *w.Nodes < 1) || (w.Clients != nil && *w.Clients < 1):
 		return d, cli.Usagef("--shards, --nodes and --clients must be at least 1")
 	case w.Grow && w.Nodes != nil && *w.Nodes < 2:

@@ -39,9 +39,35 @@ func (d faultDrawer) drawAll() {
 	} else if d.IntN(calmIn) > 0 {
 		d.drawSwarm()
 	}
+	d.shortenSome()
 	slices.SortStableFunc(s.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	if d.defaults.Duration == 0 {
 		s.leaveTimeForCreation()
+	}
+}
+
+// Of the faults of the classes in Defaults.Brief, one in briefIn is shortened, but not below
+// briefest.
+const (
+	briefIn  = 4
+	briefest = time.Millisecond
+)
+
+// shortenSome spreads the durations of some faults over all orders of magnitude below their usual
+// duration. A fault that ends before any timeout leads into other code than a long fault does,
+// because the nodes continue their work instead of giving it up.
+func (d faultDrawer) shortenSome() {
+	for i := range d.Schedule.Faults {
+		f := &d.Schedule.Faults[i]
+		outlastsRun := f.At+f.For >= d.Schedule.Duration
+		if !slices.Contains(d.defaults.Brief, f.ID) || outlastsRun || time.Duration(f.For) < briefest ||
+			d.IntN(briefIn) > 0 {
+			continue
+		}
+		isStall := f.Amount == time.Duration(f.For).Seconds()
+		if f.For = d.Between(briefest, time.Duration(f.For)); isStall {
+			f.Amount = time.Duration(f.For).Seconds()
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
@@ -60,6 +61,12 @@ type Schedule struct {
 	// Core makes only a majority of each shard, the healthy majority, recover when the faults end.
 	// The other nodes stay broken while the cluster has to prove that it works without them.
 	Core bool `json:"core,omitempty"`
+	// Shortage adds a modest application and an operator, and the oracles that judge what these two
+	// observe.
+	Shortage bool `json:"shortage,omitempty"`
+	// KnownFailure, if not nil, says how this schedule fails because of a bug that is not fixed
+	// yet. The run ends at that failure.
+	KnownFailure *KnownFailure `json:"known_failure,omitempty"`
 	// Patch is the patch that the programs were built with when this schedule failed, or nil.
 	Patch *Patch `json:"patch,omitempty"`
 }
@@ -82,6 +89,17 @@ func (s *Schedule) Quota(node string) int64 {
 
 // IsSecured reports whether all connections use TLS, and clients need a token.
 func (s *Schedule) IsSecured() bool { return slices.Contains(s.Flags, "--secret-file="+SecretFile) }
+
+// KnownFailure identifies the failure that a bug causes.
+type KnownFailure struct {
+	Oracle string `json:"oracle"`
+	Text   string `json:"text"` // a part of the failure's description
+}
+
+// Matches reports whether a failure is the known failure. It returns false if k is nil.
+func (k *KnownFailure) Matches(oracle, detail string) bool {
+	return k != nil && k.Oracle == oracle && strings.Contains(detail, k.Text)
+}
 
 // Patch identifies the patch that a program was built with.
 type Patch struct {

@@ -3,6 +3,7 @@ package schedule
 import (
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 )
 
@@ -81,6 +82,19 @@ func extremeSettings() []setting {
 		{"slot-function", 6, []string{"hash"}},
 		{"watch-history-bytes", 3, []string{"1", "1024", "8192"}},
 	}
+}
+
+// NumberOfFlag returns the value of a flag that is a number, or a size in KiB or MiB. It reports
+// false if Flags has no such value.
+func (s *Schedule) NumberOfFlag(name string) (int64, bool) {
+	text, unit := s.Flag(name), int64(1)
+	if number, found := strings.CutSuffix(text, "KiB"); found {
+		text, unit = number, 1<<10
+	} else if number, found := strings.CutSuffix(text, "MiB"); found {
+		text, unit = number, 1<<20
+	}
+	number, err := strconv.ParseInt(text, 10, 64)
+	return number * unit, err == nil
 }
 
 // Flag returns the value that Flags has for the flag with this name, or "".

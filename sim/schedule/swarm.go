@@ -26,12 +26,17 @@ type Defaults struct {
 	// Lasting lists the fault classes that can outlast the other faults in a schedule with Core
 	// set.
 	Lasting []string
+	// Brief lists the fault classes that sometimes last only for milliseconds.
+	Brief []string
 	// Topology, if not nil, generates the actions of administrators for a seed. Its argument grow
 	// is AlwaysGrow.
 	Topology func(d *Drawer, grow bool) []Fault
 	// Aimed, if not nil, generates faults that are aimed at one step of a protocol. It chooses
 	// among the protocols that the schedule generated so far uses.
 	Aimed func(d *Drawer) []Fault
+	// Shortage makes every seed a run in which something runs short. Draw leaves such seeds to
+	// package faults.
+	Shortage bool
 	// AlwaysGrow makes shards split and replicas move in every seed.
 	AlwaysGrow bool
 	// Workload.Features of every seed; nil: each seed selects a few

@@ -36,7 +36,7 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 		endpoint := b.Endpoints[i%len(b.Endpoints)]
 		cl, err := client.New(client.Config{
 			Endpoints:      []string{endpoint},
-			Dial:           dialOnly(network.Dial, endpoint),
+			Dial:           DialOnly(network.Dial, endpoint),
 			Token:          b.Token,
 			TLS:            b.TLS,
 			Timeout:        b.Limit,

@@ -21,7 +21,7 @@ func ReadAll(ctx context.Context, c Config, r Recorder) error {
 	for i, endpoint := range c.Endpoints {
 		cl, err := client.New(client.Config{
 			Endpoints:      []string{endpoint},
-			Dial:           dialOnly(network.Dial, endpoint),
+			Dial:           DialOnly(network.Dial, endpoint),
 			Token:          c.Token,
 			TLS:            c.TLS,
 			Timeout:        c.OperationTimeout,

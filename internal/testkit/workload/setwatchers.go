@@ -29,7 +29,7 @@ func (s *Set) StartWatchers() {
 			random:       rand.New(rand.NewPCG(s.settings.Seed, uint64(number))),
 			number:       number,
 		}
-		p.Endpoints, p.Dial = endpoints, dialOnly(s.settings.dial, endpoints...)
+		p.Endpoints, p.Dial = endpoints, DialOnly(s.settings.dial, endpoints...)
 		w := &setWatcher{name: name, moves: moves}
 		s.record(func(h *setHistory) { h.watchers = append(h.watchers, w) })
 		s.watchers.Go(func() { s.watch(p, w) })

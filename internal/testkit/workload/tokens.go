@@ -200,7 +200,7 @@ func (u *tokenUser) unfinishedAt(node int) error {
 		}
 	}
 	c := u.newClient(node, func(c *client.Config) {
-		c.Endpoints, c.Dial = c.Endpoints[:1], dialOnly(c.Dial, c.Endpoints[0])
+		c.Endpoints, c.Dial = c.Endpoints[:1], DialOnly(c.Dial, c.Endpoints[0])
 	})
 	defer c.Close()
 	list, err := c.Tokens(context.Background())

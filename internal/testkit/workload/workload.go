@@ -212,7 +212,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 	}
 	dial := network.Dial
 	if c.EndpointsOnly {
-		dial = dialOnly(dial, turned...)
+		dial = DialOnly(dial, turned...)
 	}
 	config := client.Config{
 		Endpoints:      turned,

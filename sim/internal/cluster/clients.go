@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/vm"
@@ -37,6 +38,12 @@ func (cs *Clients) InitCluster() {
 	cs.InitClient = cs.Start(cs.Host, Endpoints(cs.topology.Founders()), "-action", "init", "-for", "1h")
 }
 
+// StartShortage starts a client of package shortage, which ends after lifetime at the latest.
+func (cs *Clients) StartShortage(host *vnet.Host, nodes []*Node, lifetime time.Duration, action string) *Client {
+	return cs.Start(host, Endpoints(nodes), "-action", "shortage "+action, "-shards", fmt.Sprint(cs.schedule.Shards),
+		"-for", lifetime.String())
+}
+
 // Client is a VM that runs sim/internal/guest.
 type Client struct {
 	history *History
@@ -46,7 +53,8 @@ type Client struct {
 	Replies []json.RawMessage
 	Done    bool
 	Code    int
-	OnExit  func() // may be nil
+	OnReply func(json.RawMessage) // if not nil, it gets the replies instead of Replies
+	OnExit  func()                // may be nil
 }
 
 // Start starts a client VM on a host.
@@ -85,6 +93,14 @@ func (c *Client) LastOutput() string {
 		return "its client had not ended"
 	}
 	return fmt.Sprintf("its client ended without a word, with code %d", c.Code)
+}
+
+func (c *Client) takeReply(reply json.RawMessage) {
+	if c.OnReply != nil {
+		c.OnReply(reply)
+		return
+	}
+	c.Replies = append(c.Replies, reply)
 }
 
 func (c *Client) output(fd int, b []byte) {

@@ -39,6 +39,11 @@ type Cluster struct {
 	Supervisor *Supervisor
 }
 
+// shortageWindow is the number of unread bytes that a connection holds in a run with shortages. It
+// is scaled down like the other limits. Otherwise the connections would absorb the replies that
+// clients do not read, and a slow link would queue many seconds of data.
+const shortageWindow = 8 << 10
+
 // New returns a cluster whose nodes are not switched on yet.
 func New(s *schedule.Schedule, o Options) *Cluster {
 	t := &timeline.Timeline{}
@@ -48,8 +53,11 @@ func New(s *schedule.Schedule, o Options) *Cluster {
 		Timeline: t,
 		Network:  vnet.New(t, s.Random("network", 0).Uint64()),
 	}
-	cl.Journal = &Journal{options: o, timeline: t, Trace: vm.NewTrace(o.Trace), MemoryHash: xxh3.New(),
-		Reached: map[string]int{}, failed: map[string]int{}, Found: map[string]bool{}}
+	if s.Shortage {
+		cl.Network.Window = shortageWindow
+	}
+	cl.Journal = &Journal{options: o, known: s.KnownFailure, timeline: t, Trace: vm.NewTrace(o.Trace),
+		MemoryHash: xxh3.New(), Reached: map[string]int{}, failed: map[string]int{}, Found: map[string]bool{}}
 	cl.Topology = &Topology{schedule: s, Elected: map[Replica]time.Duration{}, Leaders: map[int]*Node{}}
 	cl.Events = &Events{schedule: s, timeline: t, topology: cl.Topology, steps: steps.All(), Roles: map[string]*Node{}}
 	cl.attachTap()

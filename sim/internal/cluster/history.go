@@ -67,7 +67,7 @@ func (h *History) event(c *Client, line []byte) {
 		h.Ops[i].Call, h.Ops[i].Return = call, now
 		h.reachedBy(&h.Ops[i])
 	default:
-		c.Replies = append(c.Replies, e.Reply)
+		c.takeReply(e.Reply)
 	}
 }
 

@@ -14,11 +14,13 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/schedule"
 )
 
 // Journal records what happens in a run: failures, probes, the log and the trace.
 type Journal struct {
 	options        Options
+	known          *schedule.KnownFailure // may be nil
 	timeline       *timeline.Timeline
 	Trace          *vm.Trace
 	evidence       func() traceviewer.Evidence // returns the evidence for the failure that is being reported
@@ -28,7 +30,7 @@ type Journal struct {
 	Reached        map[string]int  // rare situations that occurred, by name
 	MemoryHash     hash.Hash       // hash of the memories of VMs that will not run again
 	ended          bool            // the run is over; later failures do not count
-	Stopped        bool            // the oracle Options.Until has failed
+	Stopped        bool            // a failure has ended the run
 	Found          map[string]bool // texts of Options.Find that were found
 	Recorder       traceviewer.Recorder
 	ViewerFailures []traceviewer.Failure // failures with their evidence
@@ -63,6 +65,16 @@ func (j *Journal) Fail(oracle, detail string) { j.FailSince(0, oracle, detail) }
 // FailSince is like Fail, but for an error that occurred at the earlier time since. If since is 0,
 // the error occurred now.
 func (j *Journal) FailSince(since timeline.Time, oracle, detail string) {
+	j.fail(since, oracle, detail, j.options.Until == AnyOracle)
+}
+
+// FailAndContinue is like FailSince, but the run ends only if Options.Until names this very oracle.
+// It is for failures that leave the data intact, so that the other checks are still meaningful.
+func (j *Journal) FailAndContinue(since timeline.Time, oracle, detail string) {
+	j.fail(since, oracle, detail, false)
+}
+
+func (j *Journal) fail(since timeline.Time, oracle, detail string, stops bool) {
 	if j.ended || j.Stopped || j.failed[oracle] >= maxFailures || slices.Contains(j.options.Without, oracle) {
 		return
 	}
@@ -73,7 +85,7 @@ func (j *Journal) FailSince(since timeline.Time, oracle, detail string) {
 	if j.options.Failed != nil {
 		j.options.Failed(j.Failures[len(j.Failures)-1])
 	}
-	j.Stopped = j.Stopped || oracle == j.options.Until || j.options.Until == AnyOracle
+	j.Stopped = stops || oracle == j.options.Until || j.known.Matches(oracle, detail)
 	j.recordFailure(cmp.Or(since, j.timeline.Now()), oracle, detail)
 	j.LogEvent("FAIL %s: %s", oracle, detail)
 }

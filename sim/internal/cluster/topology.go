@@ -194,6 +194,17 @@ func (t *Topology) ShardsOf(n *Node) (list []int) {
 	return list
 }
 
+// Members returns the nodes with a replica of the shard: voters, read replicas, and new replicas
+// that do not vote yet.
+func (t *Topology) Members(shard int) []*Node {
+	return append(t.Voters(shard), t.NodesOf(t.tap.Learners(wire.Shard(shard)))...)
+}
+
+// ShardsHeldBy returns the numbers of the shards of which the node is one of the Members.
+func (t *Topology) ShardsHeldBy(n *Node) []int {
+	return slices.DeleteFunc(t.ShardNumbers(), func(shard int) bool { return !slices.Contains(t.Members(shard), n) })
+}
+
 // HasMajority reports whether the nodes in set that still have a good disk form a majority of the
 // voters of every shard.
 func (t *Topology) HasMajority(set map[*Node]bool) bool {

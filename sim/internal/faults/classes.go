@@ -13,7 +13,9 @@ type Tier string
 
 // The tiers of the fault model, see ARCHITECTURE.md, "Fault model".
 const (
-	Tolerated  Tier = "tolerated"   // all promises hold
+	Tolerated Tier = "tolerated" // all promises hold
+	// A Shortage must be tolerated too, but only seeds with schedule.Defaults.Shortage have one.
+	Shortage   Tier = "shortage"
 	Detectable Tier = "detectable"  // the node must refuse to serve
 	Beyond     Tier = "beyond Raft" // Raft promises nothing; failures are reported separately
 )
@@ -70,6 +72,16 @@ func CommonClasses() []string {
 	}
 }
 
+// BriefClasses lists the ids of the classes that consist of a single interruption, and so have an
+// effect however short they are.
+func BriefClasses() []string {
+	return []string{
+		"bridge", "clients-cut", "clog", "clog-pair", "crash-on-event", "cut-on-event", "disk-full", "disk-stall",
+		"error-on-event", "freeze", "isolate", "kill", "late-connection", "partition", "pause", "pause-leader",
+		"power", "refuse", "stall-on-event", "thirds",
+	}
+}
+
 // CreationClasses lists the ids of the classes that a few seeds inject while the nodes are creating
 // their cluster.
 func CreationClasses() []string {
@@ -103,7 +115,7 @@ func classes() map[string]class {
 	for _, family := range []map[string]class{
 		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(),
 		damageFaults(), creationFaults(), clockFaults(), operations(), growth(), zoneFaults(), eventFaults(),
-		messageFaults(),
+		messageFaults(), shortages(),
 	} {
 		maps.Copy(all, family)
 	}
@@ -157,7 +169,6 @@ func LeftOut() []Class {
 				"Clients also give up one operation in eight early",
 			Tolerated,
 		},
-		{"a slow client", "ordinary tests check the time limits for connections and replies", Tolerated},
 		{
 			"many retries with one idempotency key at the same time",
 			"ordinary tests check it. In every run, clients repeat a write with the same idempotency key when they " +

@@ -427,10 +427,17 @@ func operationObservations() map[string]observation {
 		zoneLoss: {
 			schedule.Fault{Nodes: []string{"n2", "n3"}, Mode: "cut", For: 4 * second}, apart("12", "13"),
 		},
-		Fill:          {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
-		AutoSplitOff:  {schedule.Fault{For: 2 * second}, nothing},
-		"drain":       {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
-		"remove-node": {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
+		Fill:           {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
+		AutoSplitOff:   {schedule.Fault{For: 2 * second}, nothing},
+		"drain":        {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
+		"remove-node":  {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
+		LargeWrites:    {schedule.Fault{For: 2 * second}, nothing},
+		FillUp:         {schedule.Fault{For: 2 * second}, nothing},
+		Greedy:         {schedule.Fault{For: 2 * second}, nothing},
+		StalledClients: {schedule.Fault{For: 2 * second}, nothing},
+		CheckedStop: {
+			schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, func(t *testing.T, p *probed) { stops(t, p, "n2") },
+		},
 		"new-node": {schedule.Fault{Nodes: []string{"n4"}}, func(t *testing.T, p *probed) {
 			want(t, len(p.starts("n4")) == 1 && len(p.before("n4", "beat")) == 0,
 				"n4 started %d times, and said %v before", len(p.starts("n4")), p.before("n4", "beat"))

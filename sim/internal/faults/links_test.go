@@ -124,6 +124,8 @@ func linkObservations() map[string]observation {
 		"jitter":    {schedule.Fault{Nodes: one, For: 3 * second, Amount: 0.1}, slow(100)},
 		"tail":      {schedule.Fault{Nodes: one, For: 5 * second, Amount: 0.5}, slow(500)},
 		"loss":      {schedule.Fault{Nodes: one, For: 3 * second, Amount: 0.2}, slow(200)},
+		SlowLink:    {schedule.Fault{Nodes: one, For: 3 * second, Bytes: 6000}, slow(300)},
+		BrokenLink:  {schedule.Fault{Nodes: []string{"n1", "n2"}, For: 4 * second}, apart("12")},
 		"bandwidth": {schedule.Fault{Nodes: one, For: 3 * second, Bytes: 6000}, slow(300)},
 		"clog":      {schedule.Fault{Nodes: one, For: 3 * second, Mode: "in"}, silent},
 		"clog-pair": {schedule.Fault{Nodes: []string{"n1", "n2"}, For: 3 * second}, func(t *testing.T, p *probed) {

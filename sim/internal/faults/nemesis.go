@@ -3,6 +3,7 @@ package faults
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -38,6 +39,20 @@ func NewNemesis(c *cluster.Cluster) *Nemesis {
 // FiredBeyondRaft lists the classes that had an effect and that Raft does not tolerate.
 func (x *Nemesis) FiredBeyondRaft() []string {
 	return slices.DeleteFunc(ClassesOf(Beyond), func(id string) bool { return x.Fired[id] == 0 })
+}
+
+// ActiveFault is a fault that has begun and not ended.
+type ActiveFault struct {
+	*schedule.Fault
+	Affected []*cluster.Node
+}
+
+// Active returns the active faults, in the order of the schedule.
+func (x *Nemesis) Active() (list []ActiveFault) {
+	for _, index := range slices.Sorted(maps.Keys(x.injections)) {
+		list = append(list, ActiveFault{x.injections[index].fault, x.injections[index].nodes})
+	}
+	return list
 }
 
 // Arm schedules all faults.

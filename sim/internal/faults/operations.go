@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -71,12 +72,16 @@ func (inj *injection) stopNodes(nodes []*cluster.Node) (end func()) {
 	})
 }
 
+// newOperatorHost adds a host for one client. No fault affects its links.
+func (inj *injection) newOperatorHost() *vnet.Host {
+	inj.Clients.AdminClients++
+	return inj.Network.AddHost(fmt.Sprintf("operator%d", inj.Clients.AdminClients))
+}
+
 // adminAction runs a client VM that sends one command to one of the nodes. If counts is set, the
 // fault counts as effective when the command succeeds.
 func (inj *injection) adminAction(command string, nodes []*cluster.Node, counts bool) (end func()) {
-	inj.Clients.AdminClients++
-	host := inj.Network.AddHost(fmt.Sprintf("operator%d", inj.Clients.AdminClients))
-	lifetime := 5 * time.Second
+	host, lifetime := inj.newOperatorHost(), 5*time.Second
 	if counts {
 		lifetime = max(lifetime, time.Duration(inj.fault.For))
 	}

@@ -31,6 +31,8 @@ func CheckSchedule(s *schedule.Schedule) error {
 		return fmt.Errorf("schedule: %d quotas for %d nodes", len(s.Quotas), s.Nodes+s.Spares)
 	case time.Duration(s.Duration) < shortest:
 		return fmt.Errorf("schedule: duration %s: the nodes take %s to start", s.Duration, shortest)
+	case s.Shortage && (s.Nodes < 2 || s.Flag("slot-function") == "hash"):
+		return errors.New("schedule: shortage needs at least 2 nodes, and the slot function last-byte")
 	case s.Drift < 0 || s.Drift > cluster.MaxDrift:
 		return fmt.Errorf("schedule: drift %v is not between 0 and %v", s.Drift, cluster.MaxDrift)
 	case min(s.Workload.Clients, s.Workload.Bound, s.Workload.Keys, s.Workload.Operations, s.Workload.ValueBytes) < 0 ||
@@ -89,6 +91,11 @@ func checkFault(s *schedule.Schedule, f *schedule.Fault) error {
 	}
 	if f.ID == cluster.SetReplicas && !slices.Contains([]string{"3", "5", "7"}, f.Mode) {
 		return fmt.Errorf("mode %q: give 3, 5 or 7; of a single voter, the log is not known", f.Mode)
+	}
+	if classes()[f.ID].tier == Shortage {
+		if err := checkShortage(s, f); err != nil {
+			return err
+		}
 	}
 	for _, name := range f.Nodes {
 		if err := checkNodes(s, name); err != nil {

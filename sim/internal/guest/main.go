@@ -19,18 +19,20 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/shortage"
 )
 
 func main() {
 	var c workload.Config
 	var endpoints, action string
-	var keys int
+	var keys, shards int
 	var lifetime, catchUp time.Duration
 	flag.Uint64Var(&c.Seed, "seed", 0, "seed of the operations")
 	flag.IntVar(&c.Clients, "clients", 8, "number of clients")
 	flag.IntVar(&c.Bound, "bound", 0, "number of further clients that use only one endpoint each")
 	flag.IntVar(&c.First, "first", 0, "number of the first client")
 	flag.IntVar(&keys, "keys", 12, "number of keys")
+	flag.IntVar(&shards, "shards", 1, "number of shards with which the cluster was created")
 	flag.IntVar(&c.ValueBytes, "value-bytes", 64, "size of the largest values")
 	flag.Int64Var(&c.Operations, "operations", 0, "stop after this number of operations; 0: no limit")
 	flag.DurationVar(&c.Pause, "pause", 50*time.Millisecond, "average time between two operations of a client")
@@ -49,7 +51,7 @@ func main() {
 	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, "+
 		"read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, "+
 		"split SHARD [size|load], fill SHARD BYTES, auto-split on|off, drain NODE, undrain NODE, "+
-		"remove NODE, plan, status")
+		"remove NODE, plan, status, shortage CLIENT ARGUMENTS")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -58,7 +60,7 @@ func main() {
 	c.Endpoints, c.Keys = strings.Split(endpoints, ","), workload.DefaultKeys(keys)
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	defer cancel()
-	if err := run(ctx, c, action, catchUp); err != nil {
+	if err := run(ctx, c, action, shards, catchUp); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		if errors.Is(err, errRefused) {
 			os.Exit(3)
@@ -70,7 +72,7 @@ func main() {
 // errRefused marks an action of an administrator that was certainly not applied.
 var errRefused = errors.New("refused")
 
-func run(ctx context.Context, c workload.Config, action string, catchUp time.Duration) error {
+func run(ctx context.Context, c workload.Config, action string, shards int, catchUp time.Duration) error {
 	r := &printer{}
 	name, rest, _ := strings.Cut(action, " ")
 	switch name {
@@ -95,6 +97,10 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 			CatchUp:         catchUp,
 		}.Run(ctx)
 		return errors.Join(err, r.print(map[string]any{"action": name, "reply": report}))
+	case "shortage":
+		name, arguments, _ := strings.Cut(rest, " ")
+		cluster := shortage.Cluster{Endpoints: c.Endpoints, Credentials: c.Credentials, Shards: shards}
+		return runShortage(ctx, cluster, name, arguments, r)
 	case "init":
 		return initCluster(ctx, c)
 	case "read-all":

@@ -132,6 +132,9 @@ func (l *Lab) Coverage() coverage.Profile {
 // Draw generates the schedule of a seed. If d names no fault classes, Draw chooses among all
 // classes that kvorum must tolerate, and occasionally adds a fault that kvorum must detect.
 func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
+	if d.Shortage {
+		return faults.DrawShortage(seed)
+	}
 	if len(d.Classes) == 0 && !d.All {
 		for _, c := range faults.Classes() {
 			if c.Tier == faults.Tolerated && !slices.Contains(faults.GrowthClasses(), c.ID) {
@@ -140,6 +143,7 @@ func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 		}
 		d.Common, d.Creation, d.Lasting = faults.CommonClasses(), faults.CreationClasses(), faults.LastingClasses()
 		d.Rare, d.Topology, d.Aimed = faults.ClassesOf(faults.Detectable), faults.DrawTopology, faults.DrawAimed
+		d.Brief = faults.BriefClasses()
 	}
 	if d.AlwaysGrow {
 		d.Topology = faults.DrawTopology

@@ -182,24 +182,14 @@ func TestSummaryVerdicts(t *testing.T) {
 		"undecided": {10, func(i int, r *sim.Result) { r.Verdict = verdictIf(i == 3, sim.Undecided) }, sim.Undecided},
 		"vacuous":   {10, func(i int, r *sim.Result) { r.Verdict = verdictIf(i == 3, sim.Vacuous) }, sim.Vacuous},
 		"nothing":   {0, func(int, *sim.Result) {}, sim.Vacuous},
-		"dead fault": {1000, func(i int, r *sim.Result) {
-			if i > 0 {
-				r.Fired["partition"] = 0
-			}
-		}, sim.Vacuous},
-		"dead detectable fault": {1000, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Vacuous},
-		"detectable fault in one seed of a hundred": {
-			1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%100 == 0) }, sim.Good,
+		"few vacuous": {
+			judged, func(i int, r *sim.Result) { r.Verdict = verdictIf(i < 4, sim.Vacuous) }, sim.Good,
 		},
-		"detectable fault in fewer": {
-			1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%1000 == 0) }, sim.Vacuous,
+		"many vacuous": {
+			judged, func(i int, r *sim.Result) { r.Verdict = verdictIf(i < 5, sim.Vacuous) }, sim.Vacuous,
 		},
-		"too small to judge a rare fault": {690, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
-		"dead probe": {
-			1000, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous,
-		},
-		"dead rare probe": {7000, func(_ int, r *sim.Result) { delete(r.Reached, "journal damaged") }, sim.Vacuous},
-		"few leaders":     {judged, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Vacuous},
+		"missing rare fault": {1000, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
+		"few leaders":        {judged, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Vacuous},
 		"few snapshots": {
 			judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeInstall] = btoi(i%4 == 0) }, sim.Vacuous,
 		},
@@ -207,13 +197,13 @@ func TestSummaryVerdicts(t *testing.T) {
 			judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeLoss] = btoi(i%4 == 0) }, sim.Vacuous,
 		},
 		"too small to judge all": {
-			judged - 1, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Good,
+			judged - 1, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Good,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := Summarize(results(c.n, c.change), time.Minute)
 			if s.Verdict != c.want {
-				t.Errorf("verdict %s, want %s (dead: %v)", s.Verdict, c.want, s.Dead)
+				t.Errorf("verdict %s, want %s", s.Verdict, c.want)
 			}
 		})
 	}

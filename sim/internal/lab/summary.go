@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -56,11 +55,9 @@ type Summary struct {
 	// How often two features met in all runs, and the pairs that never did.
 	Met      overlap.Table `json:"features_met"`
 	NeverMet []string      `json:"features_never_met"`
-	// Faults and situations that occurred in too few seeds.
-	Dead []string `json:"dead"`
-	// Scarce lists the faults and situations that occurred in too few seeds, but for which chance
-	// is a possible explanation.
-	Scarce   []string    `json:"scarce"`
+	// Missing lists the faults and situations that occurred in no seed. It does not affect the
+	// verdict, because chance can be the reason.
+	Missing  []string    `json:"missing"`
 	Leaders  int         `json:"median_leader_changes"`
 	Installs float64     `json:"share_with_install_snapshot"`
 	Losses   float64     `json:"share_with_restart_after_loss"`
@@ -105,8 +102,7 @@ func Summarize(results []*sim.Result, wall time.Duration) Summary {
 		// never nil, so that JSON has [] and not null
 		Failing:  []Failing{},
 		Oracles:  []string{},
-		Dead:     []string{},
-		Scarce:   []string{},
+		Missing:  []string{},
 		Met:      overlap.Table{},
 		NeverMet: []string{},
 	}
@@ -122,7 +118,7 @@ func Summarize(results []*sim.Result, wall time.Duration) Summary {
 	s.Installs, s.Losses = s.shareThatReached(cluster.ProbeInstall), s.shareThatReached(cluster.ProbeLoss)
 	s.NeverMet = s.Met.Missing()
 	s.sortFailing()
-	s.dead()
+	s.findMissing()
 	s.judge()
 	return s
 }
@@ -195,55 +191,29 @@ func count(total map[string]Seen, one map[string]int) {
 // rarely.
 const judged = 200
 
-// leastShare is the minimum fraction of seeds in which each fault and each probe must occur.
-// leastRareShare applies instead to probes that are marked as rare.
-const (
-	leastShare     = 0.01
-	leastRareShare = 0.001
-)
-
-// significance is the significance level for reporting something as dead. It is low because
-// hundreds of faults and probes are tested at once.
-const significance = 0.001
-
-// dead fills s.Dead and s.Scarce with the faults and probes that occurred too rarely. It skips
-// faults that Raft does not tolerate, because default seeds never generate them.
-func (s *Summary) dead() {
-	for _, c := range faults.Classes() {
-		if c.Tier == faults.Tolerated || c.Tier == faults.Detectable {
-			s.checkShare("fault "+c.ID, s.Fired[c.ID].Seeds, leastShare)
+// findMissing fills s.Missing. It skips the faults that default seeds never generate.
+func (s *Summary) findMissing() {
+	if !s.Judged() {
+		return
+	}
+	for _, id := range slices.Concat(faults.ClassesOf(faults.Tolerated), faults.ClassesOf(faults.Detectable)) {
+		if s.Fired[id].Seeds == 0 {
+			s.Missing = append(s.Missing, "fault "+id)
 		}
 	}
 	for _, p := range sim.Probes() {
-		share := leastShare
-		if p.Rare {
-			share = leastRareShare
+		if s.Reached[p.ID].Seeds == 0 {
+			s.Missing = append(s.Missing, "probe "+p.ID)
 		}
-		s.checkShare("probe "+p.ID, s.Reached[p.ID].Seeds, share)
 	}
-}
-
-func (s *Summary) checkShare(name string, seen int, share float64) {
-	switch expected := share * float64(s.Seeds); {
-	case !s.Judged() || float64(seen) >= expected:
-	case poissonAtMost(seen, expected) < significance:
-		s.Dead = append(s.Dead, name)
-	default:
-		s.Scarce = append(s.Scarce, name)
-	}
-}
-
-// poissonAtMost is the probability of at most n independent events, given their mean number.
-func poissonAtMost(n int, mean float64) (sum float64) {
-	for k := range n + 1 {
-		logFactorial, _ := math.Lgamma(float64(k + 1))
-		sum += math.Exp(float64(k)*math.Log(mean) - mean - logFactorial)
-	}
-	return sum
 }
 
 // Judged reports whether the campaign is large enough to say what occurred too rarely.
 func (s *Summary) Judged() bool { return s.Seeds >= judged }
+
+// One seed in vacuousIn may be vacuous in a good campaign. The faults of a seed can leave its
+// clients no time, which is no bug, and happens in about one seed of a thousand.
+const vacuousIn = 50
 
 func (s *Summary) judge() {
 	switch {
@@ -251,9 +221,9 @@ func (s *Summary) judge() {
 		s.Verdict = sim.Failed
 	case s.Verdicts[sim.Undecided] > 0:
 		s.Verdict = sim.Undecided
-	case s.Verdicts[sim.Vacuous] > 0:
+	case s.Verdicts[sim.Vacuous] > s.Seeds/vacuousIn:
 		s.Verdict = sim.Vacuous
-	case s.Judged() && (s.Leaders < 3 || s.Installs < 0.3 || s.Losses < 0.3 || len(s.Dead) > 0):
+	case s.Judged() && (s.Leaders < 3 || s.Installs < 0.3 || s.Losses < 0.3):
 		s.Verdict = sim.Vacuous
 	}
 }

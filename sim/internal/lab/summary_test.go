@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -47,7 +48,7 @@ func has(t *testing.T, v any, more ...string) {
 func TestLastLineHasAllFields(t *testing.T) {
 	good := &sim.Result{Seed: 3, Verdict: sim.Good, Fired: map[string]int{}, Outcomes: map[lin.Outcome]int{}}
 	has(t, NewRecord(good, nil), "seed", "failures")
-	has(t, Summarize(nil, time.Second), "seeds", "failing", "dead", "scarce")
+	has(t, Summarize(nil, time.Second), "seeds", "failing", "missing")
 	has(t, Summarize([]*sim.Result{good}, time.Second), "seeds", "from", "to", "failing")
 	alive, _ := hunt(t.Context(), func(*schedule.Schedule) *sim.Result { return good }, nil, Campaign{From: 3, To: 3})
 	has(t, alive, "patch", "killed", "seeds", "from", "to")
@@ -83,35 +84,40 @@ func TestCampaignHashCombinesRunsInSeedOrder(t *testing.T) {
 	}
 }
 
-func TestMissingFaultIsScarceWhileChanceExplainsIt(t *testing.T) {
+func TestLargeCampaignListsMissingFaults(t *testing.T) {
 	never := func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }
-	for n, want := range map[int]string{judged - 1: "", judged: "fault bit-flip", 690: "fault bit-flip", 691: ""} {
-		if got := strings.Join(Summarize(results(n, never), time.Second).Scarce, ", "); got != want {
+	for n, want := range map[int]string{judged - 1: "", judged: "fault bit-flip"} {
+		if got := strings.Join(Summarize(results(n, never), time.Second).Missing, ", "); got != want {
 			t.Errorf("%d seeds: %q, want %q", n, got, want)
 		}
 	}
 }
 
-// TestShareOfSeedsWithDetectableFaults: as many seeds have a fault that must be detected as the
-// verdict of a campaign assumes.
-func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
-	// Clusters that heal by themselves lose more disks: see sim/SCHEDULE.md.
-	all := faults.ClassesOf(faults.Detectable)
-	rare := slices.DeleteFunc(slices.Clone(all), func(id string) bool {
-		return id == "wiped-disk" || id == "wiped-first-node"
-	})
-	with := 0
-	const seeds = 600
-	for seed := range uint64(seeds) {
-		if slices.ContainsFunc(Draw(seed, schedule.Defaults{}).Faults, func(f schedule.Fault) bool {
-			return slices.Contains(rare, f.ID)
-		}) {
-			with++
+// TestSeedsDrawEveryClass also checks that the drawn schedules are valid, and that some faults last
+// only for milliseconds.
+func TestSeedsDrawEveryClass(t *testing.T) {
+	drawn, cutsOfLength := map[string]bool{}, map[int]int{} // by the number of digits of the milliseconds
+	for seed := range uint64(2000) {
+		for _, s := range []*schedule.Schedule{
+			Draw(seed, schedule.Defaults{}), Draw(seed, schedule.Defaults{Shortage: true}),
+		} {
+			if err := faults.CheckSchedule(s); err != nil && s.Shortage {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			for _, f := range s.Faults {
+				if drawn[f.ID] = true; f.ID == "partition" {
+					cutsOfLength[len(fmt.Sprint(time.Duration(f.For).Milliseconds()))]++
+				}
+			}
 		}
 	}
-	if want := int(seeds*leastShare) * len(rare); with < want/2 || with > want*2 {
-		t.Errorf("%d of %d seeds have a detectable fault, campaigns are judged by %d: does sim/schedule say otherwise?",
-			with, seeds, want)
+	for _, c := range faults.Classes() {
+		if !drawn[c.ID] && c.Tier != faults.Beyond {
+			t.Errorf("no seed has the fault %s", c.ID)
+		}
+	}
+	if min(cutsOfLength[1], cutsOfLength[2], cutsOfLength[3], cutsOfLength[4]) < 5 {
+		t.Errorf("partitions by the number of digits of their milliseconds: %v", cutsOfLength)
 	}
 }
 

@@ -13,7 +13,8 @@ type Checker struct {
 	Logs      *LogChecker
 	liveness  *liveness
 	disasters *disasters
-	Undecided string // why a check by the features' clients reached no verdict
+	shortage  *shortageChecker // nil without Schedule.Shortage
+	Undecided string           // why a check by the features' clients reached no verdict
 }
 
 // NewChecker attaches the oracles to the cluster of x. It must be called before the nodes start.
@@ -30,6 +31,9 @@ func NewChecker(x *faults.Nemesis) *Checker {
 	ch := &Checker{Cluster: c, nemesis: x, disasters: &disasters{Cluster: c}}
 	ch.Logs = &LogChecker{Cluster: c, disks: disks, disasters: ch.disasters, splits: &splitWatch{Cluster: c}}
 	ch.liveness = &liveness{Cluster: c, nemesis: x, logs: ch.Logs, administration: actions}
+	if c.Schedule.Shortage {
+		ch.shortage = newShortageChecker(x, ch.Logs)
+	}
 	return ch
 }
 
@@ -40,12 +44,18 @@ func (ch *Checker) Watch() {
 	ch.Logs.watchDigests()
 	ch.Logs.splits.watch()
 	ch.disasters.planDisasters()
+	if ch.shortage != nil {
+		ch.shortage.start()
+	}
 }
 
 // CheckAfterFaults runs the oracles that need simulated time after the last fault.
 func (ch *Checker) CheckAfterFaults() {
 	if ch.Journal.Stopped {
 		return
+	}
+	if ch.shortage != nil {
+		ch.shortage.finish()
 	}
 	ch.liveness.check()
 	if len(ch.nemesis.FiredBeyondRaft()) == 0 {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -103,10 +101,10 @@ func (s spread) missingSplit(settings wire.Settings, plan wire.PlacementPlan) st
 	return ""
 }
 
-// splitBytes is --split-bytes, which schedules give in KiB; 0 without it.
+// splitBytes is --split-bytes, or 0 if the schedule does not set it.
 func splitBytes(c *cluster.Cluster) float64 {
-	kibibytes, _ := strconv.ParseFloat(strings.TrimSuffix(c.Schedule.Flag("split-bytes"), "KiB"), 64)
-	return 1024 * kibibytes
+	bytes, _ := c.Schedule.NumberOfFlag("split-bytes")
+	return float64(bytes)
 }
 
 // checkGrowth implements the oracle "capacity", and the part of the oracle "automatic split" that

@@ -154,6 +154,7 @@ func All() []Oracle {
 			"after a crash, node.json, the journal, and raft.db and identity.json of each replica can be read",
 		},
 	}
+	list = append(list, shortageOracles()...)
 	promises := workload.Promises()
 	for _, p := range slices.Sorted(maps.Keys(promises)) {
 		list = append(list, Oracle{string(p), promises[p]})
@@ -187,10 +188,6 @@ func LeftOut() []Oracle {
 		},
 		{"only one node has a lease", "kvorum has no read leases: a majority confirms each linearizable read"},
 		{
-			"limited memory for writers and idempotency keys",
-			"the tests of the store and of the HTTP API check it; a run does not reach the limit",
-		},
-		{
 			"a new leader is elected within a few election timeouts",
 			"convergence allows 30 s; jepsen-lite measures the time",
 		},
@@ -200,8 +197,8 @@ func LeftOut() []Oracle {
 		},
 		{
 			"writes succeed whenever a majority is available",
-			"each run must have acknowledged writes and converge at the end. In between, the simulator cannot tell " +
-				"whether the faults are the reason for a failed write",
+			"each run must have acknowledged writes and converge at the end. In between, modest-progress checks it " +
+				"during shortages; during other faults, the simulator cannot tell why a write has failed",
 		},
 		{
 			"measuring how close the system is to a standstill",

@@ -240,6 +240,10 @@ func (m *Machine) Paused() bool { return m.paused }
 // Running reports whether the program is still running, or paused.
 func (m *Machine) Running() bool { return !m.ended }
 
+// MemoryBytes returns the size of the VM's memory. The memory of WebAssembly never shrinks, so this
+// is the most that the program has used so far.
+func (m *Machine) MemoryBytes() int { return len(m.memory) }
+
 // HashMemory writes every byte of the VM's memory to h. It does nothing if the program has
 // ended.
 func (m *Machine) HashMemory(h hash.Hash) {
