@@ -25,9 +25,9 @@ type mutantsCmd struct {
 	Directories []string `arg:"" optional:"" help:"Directories with further patches."`
 
 	Only      string        `placeholder:"REGEXP" help:"Try only the mutants for which DIRECTORY/NAME or NAME matches, such as wild/ or ^read-."`
-	Survivors bool          `help:"Leave out the mutants that default seeds have killed according to sim/results."`
-	Budget    time.Duration `default:"10s" help:"CPU time for the runs of each mutant (default ${default}). With a greater one, the same build continues where it has ended."`
-	Seeds     string        `default:"1-100" placeholder:"A-B" help:"Seeds to choose from (default ${default})."`
+	Survivors bool          `help:"Leave out the mutants that default seeds or random tests have killed according to sim/results."`
+	Budget    time.Duration `default:"1m" help:"Each mutant meets as many seeds and random tests as take this CPU time (default ${default}). With a greater one, the same build continues where it has ended."`
+	Seeds     string        `default:"1-200" placeholder:"A-B" help:"Seeds to choose from (default ${default})."`
 	Workers   int           `help:"Number of parallel runs (default: one per core)."`
 	recorded
 	runFlags `embed:""`
@@ -70,17 +70,7 @@ func (c *mutantsCmd) Run(p *program) error {
 		return err
 	}
 	defer analysis.Close()
-	found := map[string]results.Mutant{}
-	err = c.tryAll(p, c.strategy(analysis, known, rates), list, func(r results.Mutant) error {
-		r.Origin = origin
-		found[r.Name] = r
-		p.say("%-45s %3d runs, %3.0f CPU s (hunt: %3.0f)  %s", r.Name, r.Tried, r.CPU, r.HuntCPU,
-			strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Status(), r.Evidence()), ": "))
-		if !c.Record {
-			return nil
-		}
-		return checkout.AddMutant(r)
-	})
+	found, err := c.tryAll(p, analysis, list, known, origin)
 	if err != nil && p.ctx.Err() == nil {
 		return err
 	}
@@ -93,7 +83,10 @@ func (c *mutantsCmd) config(p *program) (config mutation.Config, err error) {
 		return config, err
 	}
 	config.Limits = mutation.Limits{From: campaign.From, To: campaign.To, Budget: c.Budget}
-	config.Defaults, config.Flags = campaign.Defaults, c.options()
+	config.Workers, config.Defaults, config.Flags = campaign.Workers, campaign.Defaults, c.options()
+	if config.Flags == "" { // flags direct the simulator, which the random tests would ignore
+		config.RandomTests = mutants.RandomTests()
+	}
 	if config.Lab, err = p.labConfig(); err != nil {
 		return config, err
 	}
@@ -114,7 +107,7 @@ func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mut
 	}
 	list := slices.DeleteFunc(slices.Clone(all), func(m mutants.Mutant) bool {
 		matches := only.MatchString(m.Name) || only.MatchString(filepath.Base(filepath.Dir(m.Path))+"/"+m.Name)
-		return !matches || (c.Survivors && (m.Harmless || known[m.Name].Status() == results.Killed))
+		return !matches || (c.Survivors && (m.Harmless || known[m.Name].IsKilledByRandomInput()))
 	})
 	if len(list) == 0 {
 		return nil, cli.Usagef("no such mutant")
@@ -122,58 +115,33 @@ func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mut
 	return list, nil
 }
 
-// strategy tries to kill one mutant.
-type strategy func(mutants.Mutant) (results.Mutant, error)
-
-// strategy returns the function that tries each mutant. If the command only confirms the recorded
-// kills (--record without --survivors and without flags that change the seeds), a mutant that no
-// seed has ever killed is first tried with its recorded test or schedule. In all other cases seeds
-// are tried first.
-func (c *mutantsCmd) strategy(
-	a *mutation.Analysis, known map[string]results.Mutant, rates map[string]results.KillRate,
-) strategy {
-	onlyChecks := c.Record && !c.Survivors && c.options() == ""
-	return func(m mutants.Mutant) (results.Mutant, error) {
-		if onlyChecks && known[m.Name].KilledBy != "" && rates[m.Name].Kills == 0 {
-			return a.TryHeaderFirst(m)
-		}
-		return a.Try(m)
-	}
-}
-
-// tryAll tries all mutants in parallel and calls done with each result, one call at a time. If a
-// patch or test does not build, the other mutants are still tried. An interrupt or an error from
-// done stops all work.
+// tryAll tries the mutants, prints and records each result at once, and returns the results by
+// name.
 func (c *mutantsCmd) tryAll(
-	p *program, try strategy, list []mutants.Mutant, done func(results.Mutant) error,
-) (failure error) {
+	p *program, a *mutation.Analysis, list []mutants.Mutant, known map[string]results.Mutant, origin results.Origin,
+) (map[string]results.Mutant, error) {
 	progress, stop := p.progress(len(list), "mutants")
 	defer stop()
-	var mu sync.Mutex
-	var group sync.WaitGroup
-	for range workers(c.Workers) {
-		group.Go(func() {
-			mu.Lock()
-			defer mu.Unlock()
-			for len(list) > 0 && failure == nil {
-				m := list[0]
-				list = list[1:]
-				mu.Unlock()
-				r, err := try(m)
-				mu.Lock()
-				if failure = cmp.Or(failure, p.ctx.Err()); failure != nil {
-					return
-				}
-				if r.Name = m.Name; err != nil {
-					p.say("%s: %v", m.Name, err)
-				}
-				failure = done(r)
-				progress.Add(1)
-			}
-		})
+	root, err := lab.Root()
+	if err != nil {
+		return nil, err
 	}
-	group.Wait()
-	return failure
+	var mu sync.Mutex
+	var recordErr error
+	found := map[string]results.Mutant{}
+	err = a.Try(list, known, func(r results.Mutant) {
+		mu.Lock()
+		defer mu.Unlock()
+		r.Origin = origin
+		found[r.Name] = r
+		progress.Add(1)
+		p.say("%-45s %3d runs, %3.0f CPU s  %s", r.Name, r.Tried, r.HuntCPU,
+			strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Status(), r.Evidence()), ": "))
+		if c.Record {
+			recordErr = cmp.Or(recordErr, results.Checkout(root).AddMutant(r))
+		}
+	})
+	return found, errors.Join(err, recordErr)
 }
 
 // finish prints the totals. Mutants that were not tried because of an interrupt are missing from
@@ -192,20 +160,28 @@ func (c *mutantsCmd) finish(
 		FailedBaselines: failedBaselines,
 		Verdict:         p.goodUnlessInterrupted(),
 	}
+	survivors := 0 // without those that chance can explain
 	for _, m := range list {
-		r := found[m.Name]
+		r, rate := found[m.Name], rates[m.Name]
 		r.Name = m.Name
 		last.Mutants = append(last.Mutants, r)
 		if !m.Harmless {
 			last.Counts[r.Status()]++
-		} else if r.Oracle != "" {
+		}
+		switch {
+		case m.Harmless && r.IsKilledByRandomInput():
 			last.FalseAlarms = append(last.FalseAlarms, m.Name)
 			p.say("%s is harmless, but failed with %s", m.Name, r.Evidence())
-		}
-		if rate := rates[m.Name]; r.Flags == "" && r.Oracle == "" && rate.HasFallen(r.Runs()) {
+		case m.Harmless || r.IsKilledByRandomInput():
+		case r.Flags == "" && rate.HasFallen(r.Runs()):
 			last.Regressions = append(last.Regressions, m.Name)
 			p.say("%s was killed by %d of %d earlier runs, but now by none of %d",
 				m.Name, rate.Kills, rate.Runs, r.Runs())
+		case r.Status() == results.Survived && r.Flags == "" && m.KilledBy == "" && rate.Kills > 0:
+			p.say("%s has survived, perhaps by chance: it was killed by %d of %d earlier runs",
+				m.Name, rate.Kills, rate.Runs)
+		case r.Status() == results.Survived:
+			survivors++
 		}
 	}
 	for _, name := range failedBaselines {
@@ -217,7 +193,7 @@ func (c *mutantsCmd) finish(
 	switch {
 	case len(last.FalseAlarms) > 0 || len(failedBaselines) > 0:
 		last.Verdict = sim.Failed
-	case last.Counts[results.Survived] > 0 || len(last.Regressions) > 0:
+	case survivors > 0 || len(last.Regressions) > 0:
 		last.Verdict = lab.Survived
 	case last.Counts[results.NotRun] > 0:
 		last.Verdict = sim.Undecided

@@ -101,6 +101,8 @@ func TestExitCodeFollowsThePrintedVerdict(t *testing.T) {
 	c.Record = true
 	expect(c.finish(p, list, nil, survived, nil), "survived", exitFailed)
 	expect(c.finish(p, list, nil, tested, nil), "good", exitGood)
+	rarely := map[string]results.KillRate{"bug": {Kills: 1, Runs: 30}}
+	expect(c.finish(p, list, rarely, survived, nil), "good", exitGood) // it has survived by chance
 	expect(c.finish(p, list, nil, nil, nil), "undecided", exitUndecided)
 }
 
@@ -111,13 +113,13 @@ func TestLostKillFailsUnlessChanceExplainsIt(t *testing.T) {
 		now    results.Mutant
 		want   int
 	}{
-		"chance of 1 in 1140": {always, results.Mutant{Tried: 17}, exitFailed},
-		"chance of 1 in 969":  {always, results.Mutant{Tried: 16}, exitGood},
-		"rarely killed":       {results.KillRate{Kills: 3, Runs: 40}, results.Mutant{Tried: 60}, exitGood},
-		"never killed":        {results.KillRate{}, results.Mutant{Tried: 60}, exitGood},
-		"no longer reached":   {always, results.Mutant{Unreached: 100}, exitFailed},
-		"killed late":         {always, results.Mutant{Tried: 60, Oracle: "exit"}, exitGood},
-		"directed run":        {always, results.Mutant{Tried: 60, Origin: results.Origin{Flags: "--grow"}}, exitGood},
+		"chance of 1 in 50116": {always, results.Mutant{Tried: 65}, exitFailed},
+		"chance of 1 in 47905": {always, results.Mutant{Tried: 64}, exitGood},
+		"rarely killed":        {results.KillRate{Kills: 3, Runs: 40}, results.Mutant{Tried: 60}, exitGood},
+		"never killed":         {results.KillRate{}, results.Mutant{Tried: 60}, exitGood},
+		"no longer reached":    {always, results.Mutant{Unreached: 100}, exitFailed},
+		"killed late":          {always, results.Mutant{Tried: 60, Oracle: "exit"}, exitGood},
+		"directed run":         {always, results.Mutant{Tried: 60, Origin: results.Origin{Flags: "--grow"}}, exitGood},
 	} {
 		c.now.KilledBy = "TestIt"
 		p, list := &program{t.Context(), "kvsim", nil, io.Discard, io.Discard}, []mutants.Mutant{{Name: "bug"}}

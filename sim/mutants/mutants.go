@@ -68,6 +68,12 @@ func readFile(path string) (Mutant, error) {
 	}, nil
 }
 
+// RandomTests names the random tests of components. Like the seeds of the simulator, they are not
+// written for any particular bug.
+func RandomTests() []string {
+	return []string{"TestRandomShard", "TestRandomRouters", "TestRandomClient"}
+}
+
 var testFunction = regexp.MustCompile(`\nfunc (Test\w+)\(`)
 
 // Tests maps the name of each Go test below root to the directories that contain a test of that

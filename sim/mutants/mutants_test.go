@@ -97,6 +97,11 @@ func TestHeadersAreValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, name := range RandomTests() {
+		if tests[name] == nil {
+			t.Errorf("the random test %s does not exist", name)
+		}
+	}
 	for _, m := range all(t) {
 		if m.Breaks == "" {
 			t.Errorf("%s does not say what it breaks", m.Name)

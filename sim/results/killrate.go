@@ -1,14 +1,15 @@
 package results
 
-// KillRate says how often default seeds have killed a mutant, and in how many runs.
+// KillRate says how often default seeds or random tests have killed a mutant, and in how many runs.
 type KillRate struct{ Kills, Runs int }
 
 // Runs returns the number of seeds that were run with the mutant, plus the number that were skipped
 // because they do not reach its change.
 func (m Mutant) Runs() int { return m.Tried + m.Unreached }
 
-// significance is low because hundreds of mutants are tested at once.
-const significance = 0.001
+// significance is so low that chance alone fails about one in a hundred searches for several
+// hundred mutants.
+const significance = 0.00002
 
 // HasFallen reports whether runsWithoutKill further runs without a kill are too many to be
 // explained by chance. It uses Fisher's exact test: it computes the probability that all kills
@@ -30,11 +31,11 @@ func (c Checkout) KillRates() (map[string]KillRate, error) {
 	counted, sums, rates := map[build]Mutant{}, map[string]KillRate{}, map[string]KillRate{}
 	for _, m := range all {
 		before, sum := counted[build{m.Name, m.Commit}], sums[m.Name]
-		if m.Flags != "" || before.Status() == Killed {
+		if m.Flags != "" || before.IsKilledByRandomInput() {
 			continue
 		}
 		sum.Runs += m.Runs() - before.Runs()
-		if m.Status() == Killed {
+		if m.IsKilledByRandomInput() {
 			sum.Kills++
 			rates[m.Name] = sum
 		}

@@ -27,7 +27,7 @@ func (c Checkout) WritePages() error {
 
 // figures is the format of the sentence about mutants in the project's README.
 const figures = "Of %d [mutants](sim/MUTANTS.md), each with one deliberate bug, default seeds kill %d, " +
-	"only a test or directed run kills %d, %d survive, and %d were not run."
+	"random tests kill %d more, only a directed test or run kills %d, %d survive, and %d were not run."
 
 // pages returns the text of each generated file by its name.
 func (c Checkout) pages() (map[string]string, error) {
@@ -45,8 +45,8 @@ func (c Checkout) pages() (map[string]string, error) {
 		rows[r.Status()] = append(rows[r.Status()], c.mutantRow(m, r))
 	}
 	old := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(figures), "%d", `\d+`))
-	sentence := fmt.Sprintf(figures, len(list), len(rows[Killed]), len(rows[Directed]), len(rows[Survived]),
-		len(rows[NotRun]))
+	sentence := fmt.Sprintf(figures, len(list), len(rows[Killed]), len(rows[KilledByRandomTest]),
+		len(rows[Directed]), len(rows[Survived]), len(rows[NotRun]))
 	if !old.Match(front) {
 		return nil, fmt.Errorf("%s lacks the sentence: %s", readme, sentence)
 	}
@@ -66,7 +66,7 @@ const mutantsIntroduction = `# Which bugs the simulator finds
 
 You want to know how good the tests are. Each mutant is a patch with one bug. It applies to the nodes, the clients and the simulator's own checks. A seed kills it if an oracle fails, and the same seed is good without it. [How to run them](../docs/simulator.md#test-the-simulator-with-mutants).
 
-*Runs* counts the seeds that were run with the mutant; more might kill a survivor. It is 0 if only the recorded test was repeated. *CPU seconds* also counts the seeds that were skipped, so it estimates what finding an unknown bug takes.
+*Runs* counts the seeds of the simulator and of the [random tests](../docs/random-tests.md) that were run with the mutant; more seeds might kill a mutant that has survived them. *CPU seconds* also counts the seeds that were skipped, so it estimates what finding an unknown bug takes. A mutant is listed under whatever killed it first.
 
 kvsim generates this page from [its data](results).
 

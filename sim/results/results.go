@@ -51,41 +51,50 @@ type Campaign struct {
 type Mutant struct {
 	Name string `json:"name"`
 	Origin
-	Seed   uint64 `json:"seed,omitempty"`   // the seed that killed the mutant, if Oracle is set
-	Oracle string `json:"oracle,omitempty"` // the oracle that failed first; "" if no seed killed the mutant
+	Seed       uint64 `json:"seed,omitempty"`        // the seed that killed the mutant, with Oracle or RandomTest
+	Oracle     string `json:"oracle,omitempty"`      // the oracle that failed first, if the simulator killed it
+	RandomTest string `json:"random_test,omitempty"` // the random test that killed it
 	// KilledBy is the test or schedule from the patch's "killed-by" line, if it was run and killed
 	// the mutant.
 	KilledBy string `json:"killed_by,omitempty"`
 
-	Tried int `json:"seeds_tried"` // seeds that were run with the mutant
+	// Tried counts the seeds of the simulator and of the random tests that were run with the
+	// mutant, alone or in a group.
+	Tried int `json:"seeds_tried"`
 	// tried seeds without a verdict, for example because the simulator crashed
-	Undecided int     `json:"seeds_undecided"`
-	Unreached int     `json:"seeds_unreached"` // seeds that were skipped because they do not reach the mutant's change
-	CPU       float64 `json:"cpu_seconds"`     // CPU time of the seeds that were tried
-	// HuntCPU is CPU plus the time that the skipped seeds took without the mutant. It estimates how
-	// long kvsim hunt, which skips no seeds, would take.
+	Undecided int `json:"seeds_undecided"`
+	Unreached int `json:"seeds_unreached"` // seeds that were skipped because they do not reach the mutant's change
+	// HuntCPU is the CPU time, in seconds, that the tried and the skipped seeds take without a
+	// mutant. It estimates how long it takes to find an unknown bug of this kind.
 	HuntCPU float64 `json:"hunt_cpu_seconds"`
 }
+
+// IsKilledByRandomInput reports whether a seed of the simulator or of a random test has killed the
+// mutant.
+func (m Mutant) IsKilledByRandomInput() bool { return m.Oracle != "" || m.RandomTest != "" }
 
 // Status is what is known about a mutant.
 type Status string
 
 // The statuses, the best first.
 const (
-	Killed   Status = "killed by default seeds"
-	Directed Status = "killed only by a test or directed run"
-	Survived Status = "survived"
-	NotRun   Status = "not run"
+	Killed             Status = "killed by default seeds"
+	KilledByRandomTest Status = "killed by a random test"
+	Directed           Status = "killed only by a directed test or run"
+	Survived           Status = "survived"
+	NotRun             Status = "not run"
 )
 
 // Statuses lists all statuses, best first.
-func Statuses() []Status { return []Status{Killed, Directed, Survived, NotRun} }
+func Statuses() []Status { return []Status{Killed, KilledByRandomTest, Directed, Survived, NotRun} }
 
 // Status returns the status of the mutant. For the zero Mutant it is NotRun.
 func (m Mutant) Status() Status {
 	switch {
 	case m.Oracle != "" && m.Flags == "":
 		return Killed
+	case m.RandomTest != "":
+		return KilledByRandomTest
 	case m.Oracle != "" || m.KilledBy != "":
 		return Directed
 	case m.Tried+m.Unreached > 0:
@@ -99,6 +108,8 @@ func (m Mutant) Evidence() string {
 	switch {
 	case m.Oracle != "":
 		return strings.TrimSpace(fmt.Sprintf("seed %d %s", m.Seed, m.Flags)) + ": " + m.Oracle
+	case m.RandomTest != "":
+		return m.RandomTest
 	case m.KilledBy != "":
 		return m.KilledBy
 	case m.Undecided > 0:

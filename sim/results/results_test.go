@@ -27,7 +27,7 @@ func TestPagesAgreeWithTheData(t *testing.T) {
 func checkout(t *testing.T) Checkout {
 	root, patch := t.TempDir(), &fstest.MapFile{Data: []byte("--- a/x\n+++ b/x\n@@ -1 +1 @@\n-a\n+b\n")}
 	if err := os.CopyFS(root, fstest.MapFS{
-		readme:                            {Data: fmt.Appendf(nil, figures, 9, 9, 9, 9, 9)},
+		readme:                            {Data: fmt.Appendf(nil, figures, 9, 9, 9, 9, 9, 9)},
 		"sim/mutants/bug.patch":           patch,
 		"sim/mutants/harmless/fine.patch": patch,
 	}); err != nil {
@@ -69,7 +69,7 @@ func TestOnlyDefaultSeedsCountAsKills(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := map[Status]int{step.want: 1}
-		expectText(t, c, readme, fmt.Sprintf(figures, 1, n[Killed], n[Directed], n[Survived], n[NotRun]))
+		expectText(t, c, readme, fmt.Sprintf(figures, 1, n[Killed], 0, n[Directed], n[Survived], n[NotRun]))
 		expectText(t, c, mutantsPage, "| "+string(step.want)+" | 1 |")
 	}
 }

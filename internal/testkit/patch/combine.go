@@ -13,10 +13,20 @@ import (
 
 const switchVariable = "KVSIM_MUTANT"
 
-// Switch returns the environment variable, as NAME=value, that activates the named patch of a
-// Combination, or no patch if name is "". The result always has the same length, so that the
-// program's memory layout does not depend on the patch.
-func Switch(name string) string { return switchVariable + "=" + idOf(name) }
+// MaxActive is the largest number of patches that Switch can activate together.
+const MaxActive = 32
+
+// Switch returns the environment variable, as NAME=value, that activates the named patches of a
+// Combination. The result always has the same length, so that the program's memory layout does not
+// depend on the patches. Of several patches that change the same function, only one has an effect
+// there; see Combination.Functions.
+func Switch(names ...string) string {
+	ids := slices.Repeat([]string{idOf("")}, MaxActive)
+	for i, name := range names {
+		ids[i] = idOf(name)
+	}
+	return switchVariable + "=" + strings.Join(ids, ",")
+}
 
 // Counter returns the name of the counter (see package counters) that shows whether a patch of a
 // Combination would have had an effect if it had been active. The counter may have false positives,
@@ -32,7 +42,11 @@ func idOf(name string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(
 type Combination struct {
 	files      map[string]Change // by name
 	insertions []insertion
+	functions  map[string][]string // see Functions
 }
+
+// Functions names the functions whose bodies a patch changes, each together with its file.
+func (c *Combination) Functions(name string) []string { return c.functions[name] }
 
 // insertion is text to put into a file.
 type insertion struct {
@@ -40,6 +54,7 @@ type insertion struct {
 	offset   int // in bytes, in the file without patches
 	text     string
 	declares string // a name that must be unique in its package; "": none
+	replaces string // the function whose patched body is in text; "": none
 	encloses int    // length of the expression that text wraps; at the same offset, longer ones are inserted first
 }
 
@@ -48,6 +63,7 @@ type insertion struct {
 // change, and adds nothing.
 func (c *Combination) Add(name string, changes []Change) error {
 	all := slices.Clone(c.insertions)
+	var functions []string
 	for _, change := range changes {
 		list, err := insertionsOf(name, change)
 		if err != nil {
@@ -60,16 +76,18 @@ func (c *Combination) Add(name string, changes []Change) error {
 			if slices.ContainsFunc(all, next.conflictsWith) {
 				return fmt.Errorf("%s: another patch declares %s, too", change.Name, next.declares)
 			}
-			all = append(all, next)
+			if all = append(all, next); next.replaces != "" {
+				functions = append(functions, next.file+": "+next.replaces)
+			}
 		}
 	}
 	if c.files == nil {
-		c.files = map[string]Change{}
+		c.files, c.functions = map[string]Change{}, map[string][]string{}
 	}
 	for _, change := range changes {
 		c.files[change.Name] = change
 	}
-	c.insertions = all
+	c.insertions, c.functions[name] = all, functions
 	return nil
 }
 
@@ -112,15 +130,17 @@ func insertionsOf(patch string, change Change) ([]insertion, error) {
 		return nil, fmt.Errorf("the patch changes the declaration of %s", name)
 	}
 	file, imports, end := change.Name, offsetOf(before.file.Name.End()), len(change.Before)
-	active := fmt.Sprintf("activePatch%x", path.Base(file)) // each file has a variable of its own
+	active := fmt.Sprintf("active%s%x", idOf(patch), path.Base(file)) // each file has a variable of its own
 	reached := fmt.Sprintf("reached%s%x", idOf(patch), path.Base(file))
 	marker := reachMarker{before: before, after: after, file: file, counter: reached + "[0]"}
 	var list []insertion
 	insert := func(offset int, text, declares string) {
 		list = append(list, insertion{file: file, offset: offset, text: "\n" + text + "\n", declares: declares})
 	}
-	insert(imports, `import (patchos "os"; patchcounters "github.com/kvorum/kvorum/sim/counters")`, "")
-	insert(end, fmt.Sprintf("var %s = patchos.Getenv(%q)", active, switchVariable), "")
+	insert(imports, `import (patchos "os"; patchstrings "strings")`, "")
+	insert(imports, `import patchcounters "github.com/kvorum/kvorum/sim/counters"`, "")
+	insert(end,
+		fmt.Sprintf("var %s = patchstrings.Contains(patchos.Getenv(%q), %q)", active, switchVariable, idOf(patch)), "")
 	insert(end,
 		fmt.Sprintf("var %s [1]byte\nfunc init() { patchcounters.Register(%q, %[1]s[:]) }", reached, Counter(patch)),
 		"")
@@ -131,8 +151,9 @@ func insertionsOf(patch string, change Change) ([]insertion, error) {
 		switch owner, hasOwner := before.byName[d.fieldOf]; {
 		case existed && old.body != d.body:
 			function := old.node.(*ast.FuncDecl)
-			branch := fmt.Sprintf("if %s == %q {\n%s\n}", active, idOf(patch), before.callOf(function, d.body))
-			insert(offsetOf(function.Body.Lbrace)+1, branch, "")
+			branch := fmt.Sprintf("\nif %s {\n%s\n}\n", active, before.callOf(function, d.body))
+			list = append(list,
+				insertion{file: file, offset: offsetOf(function.Body.Lbrace) + 1, text: branch, replaces: name})
 			marker.compareStatements(partOf(function.Body), d.node.(*ast.FuncDecl).Body.List)
 		case existed, d.fieldOf != "" && !hasOwner: // a new type comes with its fields
 		case d.actsByItself && !ofNewType:

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -30,7 +31,7 @@ func edited(oldAndNew ...string) []Change {
 	}
 }
 
-func TestCombinedProgramHasOnePatchAtATime(t *testing.T) {
+func TestCombinedProgramHasTheActivePatches(t *testing.T) {
 	var c Combination
 	for name, changes := range map[string][]Change{
 		"body":   edited("+=", "-="),
@@ -52,6 +53,10 @@ func TestCombinedProgramHasOnePatchAtATime(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
+	if body, main := c.Functions("body"), c.Functions("main"); len(body) != 1 || len(main) != 1 ||
+		body[0] == main[0] || !slices.Equal(body, c.Functions("field")) {
+		t.Errorf("the patches change the functions %q, %q and %q", body, main, c.Functions("field"))
+	}
 	file := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(file, []byte(c.Changes()[0].After), 0o600); err != nil {
 		t.Fatal(err)
@@ -60,15 +65,16 @@ func TestCombinedProgramHasOnePatchAtATime(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for name, want := range map[string]string{
-		"":        "11",
-		"refused": "11",
-		"body":    "9",
-		"import":  "12",
-		"field":   "0",
-		"main":    "+11",
+		"":          "11",
+		"refused":   "11",
+		"body":      "9",
+		"import":    "12",
+		"field":     "0",
+		"main":      "+11",
+		"main body": "+9",
 	} {
 		program := exec.Command(file + ".exe")
-		program.Env = []string{Switch(name)}
+		program.Env = []string{Switch(strings.Fields(name)...)}
 		if out, err := program.CombinedOutput(); string(out) != want {
 			t.Errorf("with %q: %s (%v), want %s", name, out, err, want)
 		}

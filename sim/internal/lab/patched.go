@@ -174,32 +174,38 @@ func names(changes []patch.Change) string {
 	return strings.Join(list, ", ")
 }
 
-// NewCombined is like NewPatched, but builds many mutants into the same programs. To activate a
-// mutant, put its patch.Switch into Task.Env. leftOut has the mutants that need their own build, by
-// name, each with the reason.
-func NewCombined(ctx context.Context, c Config, list []mutants.Mutant) (l *Lab, leftOut map[string]error, err error) {
+// Combined is a lab whose programs contain many mutants. To activate mutants, put their
+// patch.Switch into Task.Env.
+type Combined struct {
+	*Lab
+	patch.Combination
+	// LeftOut has the mutants that need their own build, by name, each with the reason.
+	LeftOut map[string]error
+}
+
+// NewCombined is like NewPatched, but builds many mutants into the same programs.
+func NewCombined(ctx context.Context, c Config, list []mutants.Mutant) (*Combined, error) {
 	tree, err := patch.OpenTree(ctx, c.Build.Root)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	var all patch.Combination
-	leftOut = map[string]error{}
+	all := &Combined{LeftOut: map[string]error{}}
 	for _, m := range list {
 		changes, err := tree.Changes(m.Patch)
 		if err != nil {
-			return nil, nil, fmt.Errorf("%s (try kvsim refresh): %w", m.Name, err)
+			return nil, fmt.Errorf("%s (try kvsim refresh): %w", m.Name, err)
 		}
 		if err := all.Add(m.Name, changes); err != nil {
-			leftOut[m.Name] = err
+			all.LeftOut[m.Name] = err
 		}
 	}
 	if c.Build, err = changedBuild(ctx, c.Build, all.Changes()); err == nil {
-		l, err = newChanged(ctx, c.Build)
+		all.Lab, err = newChanged(ctx, c.Build)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("the program with all mutants: %w", err)
+		return nil, fmt.Errorf("the program with all mutants: %w", err)
 	}
-	return l, leftOut, nil
+	return all, nil
 }
 
 // keptPatched is the number of patched programs that are kept in compiled form. Each takes a few

@@ -28,6 +28,7 @@ type Config struct {
 	Lab     lab.Config       // Build.Root and Build.Say are needed
 	Mutants []mutants.Mutant // all mutants to build
 	Limits
+	Workers  int // number of runs at the same time
 	Defaults schedule.Defaults
 	Flags    string // the command line flags from which Defaults was derived
 }
@@ -36,7 +37,8 @@ type Config struct {
 type Analysis struct {
 	config   Config
 	journal  *journal
-	combined *lab.Lab
+	workers  chan struct{} // holds a token for each run in progress
+	combined *lab.Combined
 	// separate has, by name, a function that builds the lab of each mutant that is not in combined.
 	// plain builds the unpatched lab with which those mutants are compared.
 	separate map[string]func() (*lab.Lab, error)
@@ -55,22 +57,23 @@ func New(ctx context.Context, c Config) (*Analysis, error) {
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}
-	combined, leftOut, err := lab.NewCombined(ctx, c.Lab, c.Mutants)
+	combined, err := lab.NewCombined(ctx, c.Lab, c.Mutants)
 	if err != nil {
 		return nil, err
 	}
 	a := &Analysis{
 		config:   c,
+		workers:  make(chan struct{}, c.Workers),
 		combined: combined,
 		tests:    tests,
-		opened:   []*lab.Lab{combined},
+		opened:   []*lab.Lab{combined.Lab},
 		separate: map[string]func() (*lab.Lab, error){},
 	}
 	a.plain = a.whenNeeded(func() (*lab.Lab, error) { return lab.New(ctx, c.Lab) })
 	identity := combined.Identity() + c.Flags
 	for _, m := range c.Mutants {
-		if leftOut[m.Name] != nil {
-			c.Lab.Build.Say("%s needs a build of its own: %v", m.Name, leftOut[m.Name])
+		if combined.LeftOut[m.Name] != nil {
+			c.Lab.Build.Say("%s needs a build of its own: %v", m.Name, combined.LeftOut[m.Name])
 			a.separate[m.Name] = a.whenNeeded(func() (*lab.Lab, error) {
 				return lab.NewPatched(ctx, c.Lab, []byte(m.Patch))
 			})
@@ -105,34 +108,55 @@ func (a *Analysis) Close() (err error) {
 	return err
 }
 
-// Try tries to kill mutant m with seeds. If m survives them, Try runs the test or schedule that the
-// "killed-by" line of its patch names. The result's Origin is not set. If Try returns an error, the
-// result holds what was known before the error.
-func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
-	result, err := a.config.search(a.journal, m.Name)
-	if err != nil || result.Status() != results.Survived {
-		return result, err
-	}
-	isKilled, err := a.headerKills(m)
-	if isKilled {
-		result.KilledBy = m.KilledBy
-	} else if err == nil && m.KilledBy != "" {
-		a.config.Lab.Build.Say("%s is not killed by %s, although its header says so", m.Name, m.KilledBy)
-	}
-	return result, err
-}
+// patience is the factor for the budget of a mutant that seeds or random tests have killed before,
+// and that no directed test kills. Such a mutant can survive the ordinary budget by chance.
+const patience = 4
 
-// TryHeaderFirst is like Try, but first runs the test or schedule that the "killed-by" line of the
-// patch names, and runs no seeds if that kills the mutant. It is meant for mutants that are known
-// to survive the seeds, and would otherwise use up their whole budget.
-func (a *Analysis) TryHeaderFirst(m mutants.Mutant) (results.Mutant, error) {
-	switch isKilled, err := a.headerKills(m); {
-	case err != nil:
-		return results.Mutant{}, err
-	case isKilled:
-		return results.Mutant{Name: m.Name, KilledBy: m.KilledBy}, nil
+// Try tries to kill the mutants with seeds and random tests. If a mutant survives them, Try runs
+// the test or schedule that the "killed-by" line of its patch names. earlier has the recorded
+// results, by name. Try calls done with the result of each mutant, without Origin, from several
+// goroutines.
+func (a *Analysis) Try(list []mutants.Mutant, earlier map[string]results.Mutant, done func(results.Mutant)) error {
+	var candidates []*candidate
+	byName := map[string]mutants.Mutant{}
+	for _, m := range list {
+		c := &candidate{
+			Mutant:     results.Mutant{Name: m.Name},
+			earlier:    earlier[m.Name],
+			functions:  a.combined.Functions(m.Name),
+			isSeparate: a.separate[m.Name] != nil,
+			budget:     a.config.Budget,
+		}
+		if m.KilledBy == "" && c.earlier.IsKilledByRandomInput() {
+			c.budget *= patience
+		}
+		candidates, byName[m.Name] = append(candidates, c), m
 	}
-	return a.Try(m)
+	var survivors []results.Mutant
+	err := a.config.search(a.journal, candidates, func(c *candidate) {
+		if c.IsKilledByRandomInput() {
+			done(c.Mutant)
+		} else {
+			survivors = append(survivors, c.Mutant)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return inParallel(survivors, func(result results.Mutant) error {
+		m := byName[result.Name]
+		isKilled, err := a.headerKills(m)
+		if err != nil {
+			return fmt.Errorf("%s: %w", m.Name, err)
+		}
+		if isKilled {
+			result.KilledBy = m.KilledBy
+		} else if m.KilledBy != "" {
+			a.config.Lab.Build.Say("%s is not killed by %s, although its header says so", m.Name, m.KilledBy)
+		}
+		done(result)
+		return nil
+	})
 }
 
 // headerKills reports whether the test or schedule in the mutant's "killed-by" line fails with the
@@ -141,11 +165,11 @@ func (a *Analysis) headerKills(m mutants.Mutant) (bool, error) {
 	if m.KilledBy == "" {
 		return false, nil
 	}
-	baseline, err := a.journal.get(trial{KilledBy: m.KilledBy})
+	baseline, err := a.journal.get(trial{input: input{KilledBy: m.KilledBy}})
 	if err != nil || !lab.Passes(&sim.Result{Verdict: baseline.Verdict}) {
 		return false, err
 	}
-	r, err := a.journal.get(trial{Mutant: m.Name, KilledBy: m.KilledBy})
+	r, err := a.journal.get(trial{input{KilledBy: m.KilledBy}, m.Name})
 	return r.Verdict == sim.Failed, err
 }
 
@@ -156,15 +180,22 @@ func (a *Analysis) FailedBaselines() []string { return a.journal.failedBaselines
 // execute runs one trial. It returns an error if the run was interrupted, because its result is
 // then meaningless.
 func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
-	l := a.combined
-	if open := a.separate[t.Mutant]; open != nil {
+	a.workers <- struct{}{}
+	defer func() { <-a.workers }()
+	if err := ctx.Err(); err != nil {
+		return r, err
+	}
+	l := a.combined.Lab
+	if open := a.separate[t.Mutants]; open != nil {
 		if l, err = open(); err != nil {
 			return r, err
 		}
 	}
 	switch {
-	case t.KilledBy == "":
+	case t.isSeed():
 		r, err = a.simulate(ctx, l, t, lab.Draw(t.Seed, a.config.Defaults))
+	case t.RandomTest != "":
+		r, err = a.test(ctx, l, t)
 	case a.tests[t.KilledBy] != nil:
 		r, err = confirmFailure(func() (run, error) { return a.test(ctx, l, t) })
 	default:
@@ -173,8 +204,8 @@ func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 			r, err = a.simulate(ctx, l, t, s)
 		}
 	}
-	if err = cmp.Or(ctx.Err(), err); err == nil && t.Mutant == "" && r.Verdict != sim.Good {
-		a.config.Lab.Build.Say("%s is %s without a mutant: %s %.300s", t.input(), r.Verdict, r.Oracle, r.Detail)
+	if err = cmp.Or(ctx.Err(), err); err == nil && t.Mutants == "" && r.Verdict != sim.Good {
+		a.config.Lab.Build.Say("%s is %s without a mutant: %s %.300s", t.input, r.Verdict, r.Oracle, r.Detail)
 	}
 	return r, err
 }
@@ -187,15 +218,14 @@ const (
 )
 
 func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedule.Schedule) (run, error) {
-	task := lab.Task{Schedule: s, Env: []string{patch.Switch(t.Mutant)}, FirstFailure: true}
-	if baseline, _ := a.journal.peek(trial{Seed: t.Seed, KilledBy: t.KilledBy}); t.Mutant != "" {
+	task := lab.Task{Schedule: s, Env: []string{t.switchOfMutants()}, FirstFailure: true}
+	if baseline := a.journal.peek(trial{input: t.input}); t.Mutants != "" {
 		task.CPULimit = slowdown*baseline.CPU + extraCPU
 	}
 	outcome, err := l.Do(ctx, task)
 	r := run{Verdict: outcome.Result.Verdict, Detail: outcome.Result.Reason(), CPU: outcome.CPU}
 	for _, m := range a.config.Mutants {
-		if t.Mutant == "" &&
-			(a.separate[m.Name] != nil || slices.Contains(outcome.Counters[patch.Counter(m.Name)], 1)) {
+		if t.Mutants == "" && slices.Contains(outcome.Counters[patch.Counter(m.Name)], 1) {
 			r.Reached = append(r.Reached, m.Name)
 		}
 	}
@@ -203,10 +233,10 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 		return r, err
 	}
 	r.Oracle, r.Detail = outcome.Result.Failures[0].Oracle, outcome.Result.Failures[0].Detail
-	if t.Mutant == "" {
+	if t.Mutants == "" {
 		a.keepFiles(ctx, task)
 	}
-	if l == a.combined {
+	if l == a.combined.Lab {
 		return r, err
 	}
 	plain, err := a.plain()
@@ -231,9 +261,14 @@ func (a *Analysis) keepFiles(ctx context.Context, task lab.Task) {
 	a.config.Lab.Build.Say("the files of a run that failed without a mutant are in %s", task.Directory)
 }
 
-// testTimeout ends a test that hangs because of a mutant. The timeout counts as a failure of the
-// test.
-const testTimeout = "90s"
+// testTimeout returns the time after which a test counts as failed, because a mutant has made it
+// hang. The limit is real time, so it leaves room for a busy machine.
+func (a *Analysis) testTimeout(t trial) time.Duration {
+	if t.Mutants == "" {
+		return 10 * time.Minute
+	}
+	return 90*time.Second + slowdown*a.journal.peek(trial{input: t.input}).CPU
+}
 
 // confirmFailure repeats a failed test once, because a test in real time can fail by chance.
 func confirmFailure(test func() (run, error)) (run, error) {
@@ -243,30 +278,35 @@ func confirmFailure(test func() (run, error)) (run, error) {
 	return test()
 }
 
-// test runs the Go test t.KilledBy in each package that has a test of that name. It stops at the
+// test runs the Go test of the trial in each package that has a test of that name. It stops at the
 // first failure.
 func (a *Analysis) test(ctx context.Context, l *lab.Lab, t trial) (run, error) {
-	r := run{Verdict: sim.Good}
-	for _, directory := range a.tests[t.KilledBy] {
+	r, name := run{Verdict: sim.Good}, cmp.Or(t.RandomTest, t.KilledBy)
+	for _, directory := range a.tests[name] {
 		program, err := l.Tests(ctx, directory)
 		if err != nil {
 			return r, err
 		}
-		cmd := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.timeout="+testTimeout,
-			"-test.run=^"+t.KilledBy+"$")
-		// Without the RAPID variables, a failing property test would leave a file in the checkout
-		// and spend a long time shrinking its input.
+		cmd := exec.CommandContext(ctx, program, "-test.v", "-test.failfast",
+			"-test.timeout="+a.testTimeout(t).String(), "-test.run=^"+name+"$")
+		// Without the first two RAPID variables, a failing property test would leave a file in the
+		// checkout and spend a long time shrinking its input. The seed 0 means a random seed.
 		cmd.Dir = directory
-		cmd.Env = append(os.Environ(), patch.Switch(t.Mutant), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms")
+		cmd.Env = append(os.Environ(), t.switchOfMutants(), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms",
+			fmt.Sprint("RAPID_SEED=", rapidSeedDistance*t.Seed))
 		out, err := cmd.CombinedOutput()
 		if !bytes.Contains(out, []byte("=== RUN")) || !cmd.ProcessState.Exited() {
-			return r, fmt.Errorf("%s has not run to its end: %v\n%s", t.KilledBy, err, out)
+			return r, fmt.Errorf("%s has not run to its end: %v\n%.2000s", name, err, out)
 		}
 		r.CPU += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 		if err != nil {
-			r.Verdict, r.Detail = sim.Failed, string(out[max(0, len(out)-1000):])
+			r.Verdict, r.Detail = sim.Failed, string(out[:min(len(out), 2000)])
 			break
 		}
 	}
 	return r, nil
 }
+
+// rapidSeedDistance keeps the seeds of a random test apart, because rapid derives the seeds of
+// further scenarios by adding small numbers.
+const rapidSeedDistance = 1_000_000

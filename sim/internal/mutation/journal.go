@@ -4,23 +4,39 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/patch"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/results"
 )
 
-// trial says what to run.
-type trial struct {
-	Mutant string `json:"mutant,omitempty"` // "": the baseline
-	Seed   uint64 `json:"seed,omitempty"`
-	// KilledBy is a test or a schedule to run instead of the seed.
+// input is something that can fail because of a mutant. With only Seed set, it is a seed of the
+// simulator.
+type input struct {
+	Seed       uint64 `json:"seed,omitempty"`
+	RandomTest string `json:"random_test,omitempty"` // the test that gets Seed
+	// KilledBy is a directed test or a schedule, as in the header of a patch. It needs no Seed.
 	KilledBy string `json:"killed_by,omitempty"`
 }
 
-// input names the seed, test or schedule.
-func (t trial) input() string { return cmp.Or(t.KilledBy, fmt.Sprint("seed ", t.Seed)) }
+func (in input) String() string {
+	return cmp.Or(in.KilledBy, strings.TrimSpace(fmt.Sprint(in.RandomTest, " seed ", in.Seed)))
+}
+
+// isSeed reports whether the input is a seed of the simulator.
+func (in input) isSeed() bool { return in.RandomTest == "" && in.KilledBy == "" }
+
+// trial says what to run.
+type trial struct {
+	input
+	Mutants string `json:"mutants,omitempty"` // the active mutants, separated by spaces; "": the baseline
+}
+
+// switchOfMutants returns the environment variable that activates the trial's mutants.
+func (t trial) switchOfMutants() string { return patch.Switch(strings.Fields(t.Mutants)...) }
 
 // run is a trial and its result.
 type run struct {
@@ -35,8 +51,8 @@ type run struct {
 }
 
 // journal runs each trial only once, and saves the runs in a file. When it is opened, it reloads
-// only the runs of seeds, because tests and schedules can change while the build stays the same. It
-// is safe for concurrent use.
+// only the runs of the simulator's seeds, because tests and schedules can change while the build
+// stays the same. It is safe for concurrent use.
 type journal struct {
 	file    string
 	execute func(trial) (run, error)
@@ -50,7 +66,7 @@ func openJournal(file string, execute func(trial) (run, error)) (*journal, error
 	j := &journal{file: file, execute: execute, begun: map[trial]func() (run, error){}, ended: map[trial]run{}}
 	runs, err := results.ReadLines[run](file)
 	for _, r := range runs {
-		if r.KilledBy == "" {
+		if r.isSeed() {
 			j.ended[r.trial] = r
 		}
 	}
@@ -59,17 +75,16 @@ func openJournal(file string, execute func(trial) (run, error)) (*journal, error
 
 // peek returns the result of a trial without running it. The verdict is "" if the trial has not
 // ended.
-func (j *journal) peek(t trial) (r run, isRunning bool) {
+func (j *journal) peek(t trial) run {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	r, hasEnded := j.ended[t]
-	return r, !hasEnded && j.begun[t] != nil
+	return j.ended[t]
 }
 
 // get returns the result of a trial, and runs the trial if necessary. If another goroutine is
 // running the same trial, get waits for its result.
 func (j *journal) get(t trial) (run, error) {
-	if r, _ := j.peek(t); r.Verdict != "" {
+	if r := j.peek(t); r.Verdict != "" {
 		return r, nil
 	}
 	j.mu.Lock()
@@ -100,8 +115,8 @@ func (j *journal) failedBaselines() []string {
 	defer j.mu.Unlock()
 	list := []string{}
 	for t, r := range j.ended {
-		if (t.Mutant == "" && r.Verdict == sim.Failed) || r.PlainFails {
-			list = append(list, t.input())
+		if (t.Mutants == "" && r.Verdict == sim.Failed) || r.PlainFails {
+			list = append(list, t.String())
 		}
 	}
 	slices.Sort(list)

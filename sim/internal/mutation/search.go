@@ -1,92 +1,199 @@
 package mutation
 
 import (
+	"errors"
+	"iter"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/patch"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/results"
 )
 
-// Limits bound the search for each mutant.
+// Limits bound the search.
 type Limits struct {
 	From, To uint64 // seeds
-	// Budget is the CPU time for each mutant. Once a mutant's runs have used it, no further run
-	// begins. A seed whose baseline alone takes longer than Budget is skipped.
+	// RandomTests names the Go tests that are inputs too, besides the seeds of the simulator.
+	RandomTests []string
+	// Budget says how many inputs each mutant meets: as many as take this CPU time without a
+	// mutant.
 	Budget time.Duration
 }
 
-// search tries seeds in their order until one kills the mutant.
-func (l Limits) search(j *journal, name string) (results.Mutant, error) {
-	spent, isKilled := time.Duration(0), false
-	count := func(r run) { spent, isKilled = spent+r.CPU, isKilled || r.Verdict == sim.Failed }
-	for seed := l.From; seed <= l.To; seed++ {
-		earlier, _ := j.peek(trial{Mutant: name, Seed: seed})
-		count(earlier)
+// seedsPerRandomTest is the number of the simulator's seeds after which each random test runs once.
+const seedsPerRandomTest = 3
+
+// inputs returns the inputs in the order in which they are tried.
+func (l Limits) inputs() iter.Seq[input] {
+	return func(yield func(input) bool) {
+		for seed := l.From; seed <= l.To; seed++ {
+			if !yield(input{Seed: seed}) {
+				return
+			}
+			for _, test := range l.RandomTests {
+				if (seed-l.From+1)%seedsPerRandomTest == 0 && !yield(input{Seed: seed, RandomTest: test}) {
+					return
+				}
+			}
+		}
 	}
-	for seed := l.From; seed <= l.To && spent < l.Budget && !isKilled; seed++ {
-		baseline, err := l.baseline(j, seed)
-		if err != nil {
-			return results.Mutant{}, err
-		}
-		t := trial{Mutant: name, Seed: seed}
-		earlier, _ := j.peek(t)
-		if earlier.Verdict != "" || baseline.Verdict != sim.Good || baseline.CPU > l.Budget ||
-			!slices.Contains(baseline.Reached, name) {
-			continue
-		}
-		r, err := j.get(t)
-		if err != nil {
-			return results.Mutant{}, err
-		}
-		count(r)
-	}
-	return l.summarize(j, name, spent), nil
 }
 
-// baseline returns the run of a seed without a mutant. If another goroutine is already running that
-// baseline, it uses the waiting time to run the baseline of a later seed.
-func (l Limits) baseline(j *journal, seed uint64) (run, error) {
-	for next := seed; next <= l.To; next++ {
-		if _, isRunning := j.peek(trial{Seed: next}); !isRunning {
-			if _, err := j.get(trial{Seed: next}); err != nil {
-				return run{}, err
-			}
+// candidate is a mutant that the search tries to kill.
+type candidate struct {
+	results.Mutant                // the result so far
+	earlier        results.Mutant // the recorded result of an earlier search; zero if there is none
+	functions      []string       // the functions that the mutant changes
+	isSeparate     bool           // it has a build of its own, so it cannot be in a group
+	spent, budget  time.Duration  // CPU time of the baselines
+}
+
+// Chances that an input kills a mutant, if the mutant's history says no more.
+const (
+	chanceIfUnknown  = 1.0 / 4
+	chanceIfSurvived = 1.0 / 64
+)
+
+// chance estimates how likely it is that the input kills the mutant. Each input that the mutant has
+// survived lowers the estimate.
+func (c *candidate) chance(in input) float64 {
+	expectedRuns := 1 / chanceIfSurvived
+	switch status := c.earlier.Status(); {
+	case status == results.NotRun:
+		expectedRuns = 1 / chanceIfUnknown
+	case status == results.Killed && in.isSeed():
+		expectedRuns = float64(max(1, c.earlier.Tried))
+	case status == results.KilledByRandomTest && in.RandomTest == c.earlier.RandomTest:
+		expectedRuns = 1
+	}
+	return 1 / (expectedRuns + float64(c.Tried))
+}
+
+// group is a set of mutants that are active in the same run.
+type group []*candidate
+
+func (g group) trial(in input) trial {
+	names := make([]string, 0, len(g))
+	for _, c := range g {
+		names = append(names, c.Name)
+	}
+	return trial{in, strings.Join(names, " ")}
+}
+
+// groupChance is the highest sum of the chances in a group. A group that fails costs several more
+// runs, so larger groups would save nothing.
+const groupChance = 0.5
+
+// accepts reports whether the mutant c may join the group for a run of the input.
+func (g group) accepts(c *candidate, in input) bool {
+	chance := c.chance(in)
+	for _, member := range g {
+		chance += member.chance(in)
+		if member.isSeparate ||
+			slices.ContainsFunc(c.functions, func(f string) bool { return slices.Contains(member.functions, f) }) {
+			return false
+		}
+	}
+	return !c.isSeparate && len(g) < patch.MaxActive && chance <= groupChance
+}
+
+// groupsOf puts each mutant into the first group that accepts it.
+func groupsOf(mutants []*candidate, in input) (groups []group) {
+	for _, c := range mutants {
+		if i := slices.IndexFunc(groups, func(g group) bool { return g.accepts(c, in) }); i >= 0 {
+			groups[i] = append(groups[i], c)
+		} else {
+			groups = append(groups, group{c})
+		}
+	}
+	return groups
+}
+
+// search tries the inputs in their order, until each mutant is killed or has used its budget. It
+// calls done with each mutant as soon as one of these is the case, and last with the mutants that
+// are left when there are no more inputs.
+func (l Limits) search(j *journal, alive []*candidate, done func(*candidate)) error {
+	var prefetching sync.WaitGroup
+	defer prefetching.Wait()
+	for in := range l.inputs() {
+		if len(alive) == 0 {
 			break
 		}
-	}
-	return j.get(trial{Seed: seed})
-}
-
-// summarize counts the seeds up to where the search has ended. spent is the CPU time of all runs.
-func (l Limits) summarize(j *journal, name string, spent time.Duration) results.Mutant {
-	m := results.Mutant{Name: name}
-	var tried, skipped time.Duration
-	mayBeReached := false
-	for seed := l.From; seed <= l.To && m.Oracle == "" && tried < max(spent, l.Budget); seed++ {
-		baseline, _ := j.peek(trial{Seed: seed})
-		isReached := slices.Contains(baseline.Reached, name)
-		mayBeReached = mayBeReached || isReached
-		r, _ := j.peek(trial{Mutant: name, Seed: seed})
-		switch r.Verdict {
-		case "":
-			skipped += baseline.CPU
-			if baseline.Verdict == sim.Good && !isReached {
-				m.Unreached++
-			}
-			continue
-		case sim.Failed:
-			m.Seed, m.Oracle = seed, r.Oracle
-		case sim.Undecided:
-			m.Undecided++
+		if in.isSeed() && in.Seed < l.To { // a core may be idle while the last group of this input runs
+			prefetching.Go(func() { _, _ = j.get(trial{input: input{Seed: in.Seed + 1}}) })
 		}
-		m.Tried, tried = m.Tried+1, tried+r.CPU
+		if err := tryInput(j, in, alive); err != nil {
+			return err
+		}
+		alive = slices.DeleteFunc(alive, func(c *candidate) bool {
+			hasEnded := c.IsKilledByRandomInput() || c.spent >= c.budget
+			if hasEnded {
+				done(c)
+			}
+			return hasEnded
+		})
 	}
-	if m.Tried == 0 && mayBeReached { // all seeds that matter were skipped, so nothing is known
-		return results.Mutant{Name: name}
+	for _, c := range alive {
+		done(c)
 	}
-	m.CPU, m.HuntCPU = seconds(tried), seconds(tried+skipped)
-	return m
+	return nil
 }
 
-func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }
+// tryInput runs an input with all mutants that it can kill, and updates their results.
+func tryInput(j *journal, in input, alive []*candidate) error {
+	baseline, err := j.get(trial{input: in})
+	if err != nil {
+		return err
+	}
+	var reached []*candidate
+	for _, c := range alive {
+		c.spent += baseline.CPU
+		c.HuntCPU = c.spent.Round(time.Millisecond).Seconds()
+		switch {
+		case baseline.Verdict != sim.Good:
+		case c.isSeparate && !in.isSeed(): // another build of the tests would take too long
+		case c.isSeparate || !in.isSeed() || slices.Contains(baseline.Reached, c.Name):
+			reached = append(reached, c)
+		default:
+			c.Unreached++
+		}
+	}
+	return inParallel(groupsOf(reached, in), func(g group) error { return g.try(j, in) })
+}
+
+// try runs the input with the group. Unless the run passes, it tries both halves of the group,
+// because either half may contain a mutant that the input kills.
+func (g group) try(j *journal, in input) error {
+	r, err := j.get(g.trial(in))
+	if err != nil {
+		return err
+	}
+	if len(g) > 1 && r.Verdict != sim.Good {
+		return inParallel([]group{g[:len(g)/2], g[len(g)/2:]}, func(half group) error { return half.try(j, in) })
+	}
+	for _, c := range g {
+		c.Tried++
+		switch r.Verdict {
+		case sim.Failed:
+			c.Seed, c.RandomTest, c.Oracle = in.Seed, in.RandomTest, r.Oracle
+		case sim.Undecided:
+			c.Undecided++
+		}
+	}
+	return nil
+}
+
+// inParallel calls do for each element in a goroutine of its own. Analysis.execute limits how many
+// runs are in progress.
+func inParallel[T any](list []T, do func(T) error) error {
+	errs := make([]error, len(list))
+	var running sync.WaitGroup
+	for i, element := range list {
+		running.Go(func() { errs[i] = do(element) })
+	}
+	running.Wait()
+	return errors.Join(errs...)
+}

@@ -3,8 +3,11 @@ package mutation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,89 +16,123 @@ import (
 	"github.com/kvorum/kvorum/sim/results"
 )
 
-// seeds describes the seeds from 1 on: without the mutant "bug", and with it.
-var seeds = []struct {
-	baseline, mutant sim.Verdict
-	reaches          string
-	cpu              time.Duration
-}{
-	1: {sim.Failed, sim.Failed, "bug", time.Second},
-	2: {sim.Good, sim.Good, "other", time.Second},
-	3: {sim.Good, sim.Undecided, "bug", time.Second},
-	4: {sim.Good, sim.Good, "bug", 10 * time.Second},
-	5: {sim.Good, sim.Good, "bug", time.Second},
-	6: {sim.Good, sim.Failed, "bug", time.Second},
-	7: {sim.Good, sim.Failed, "bug", time.Second},
+// world decides the results of runs. Each baseline takes a second, and reaches all mutants except
+// "unreached".
+type world struct {
+	mutants []string
+	kills   map[string]input // the only input that kills a mutant
+
+	mu   sync.Mutex
+	runs []trial
+}
+
+func (w *world) execute(next trial) (run, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.runs = append(w.runs, next)
+	active := strings.Fields(next.Mutants)
+	r := run{Verdict: sim.Good, CPU: time.Second}
+	r.Reached = slices.DeleteFunc(slices.Clone(w.mutants), func(name string) bool { return name == "unreached" })
+	isKilled := func(name string) bool { return w.kills[name] == next.input }
+	areBothGuardsOff := slices.Contains(active, "first-guard") && slices.Contains(active, "second-guard")
+	if slices.ContainsFunc(active, isKilled) || areBothGuardsOff {
+		if r.Verdict = sim.Failed; next.isSeed() {
+			r.Oracle = "exit"
+		}
+	}
+	return r, nil
+}
+
+// search runs a search in which all mutants have survived an earlier search.
+func (w *world) search(t *testing.T, file string, budget time.Duration) map[string]results.Mutant {
+	j, err := openJournal(file, w.execute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var candidates []*candidate
+	for _, name := range w.mutants {
+		function, _, _ := strings.Cut(name, "/")
+		candidates = append(candidates, &candidate{
+			Mutant:    results.Mutant{Name: name},
+			earlier:   results.Mutant{Tried: 1},
+			functions: []string{function},
+			budget:    budget,
+		})
+	}
+	found := map[string]results.Mutant{}
+	limits := Limits{From: 1, To: 100, RandomTests: []string{"TestRandom"}}
+	if err := limits.search(j, candidates, func(c *candidate) { found[c.Name] = c.Mutant }); err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+func TestGroupsFindEachKillWithFewRuns(t *testing.T) {
+	w := &world{
+		mutants: []string{"first-guard", "second-guard", "unreached", "same/a", "same/b", "random", "late"},
+		kills: map[string]input{
+			"same/a": {Seed: 2},
+			"same/b": {Seed: 2},
+			"random": {Seed: 3, RandomTest: "TestRandom"},
+			"late":   {Seed: 50},
+		},
+	}
+	for i := range 100 {
+		w.mutants = append(w.mutants, fmt.Sprint("survivor-", i))
+	}
+	found := w.search(t, filepath.Join(t.TempDir(), "journal"), 8*time.Second)
+	for _, want := range []results.Mutant{
+		{Name: "same/a", Seed: 2, Oracle: "exit", Tried: 2, HuntCPU: 2},
+		{Name: "same/b", Seed: 2, Oracle: "exit", Tried: 2, HuntCPU: 2},
+		{Name: "random", Seed: 3, RandomTest: "TestRandom", Tried: 4, HuntCPU: 4},
+		{Name: "first-guard", Tried: 8, HuntCPU: 8}, // it fails only together with another mutant
+		{Name: "late", Tried: 8, HuntCPU: 8},
+		{Name: "survivor-99", Tried: 8, HuntCPU: 8},
+		{Name: "unreached", Tried: 2, Unreached: 6, HuntCPU: 8},
+	} {
+		if got := found[want.Name]; got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+	for _, r := range w.runs {
+		if strings.Contains(r.Mutants, "same/a") && strings.Contains(r.Mutants, "same/b") {
+			t.Errorf("two mutants of one function were active together: %s", r.Mutants)
+		}
+	}
+	if alone := 8 * len(w.mutants); len(w.runs) > alone/5 {
+		t.Errorf("%d runs; each mutant alone would need %d", len(w.runs), alone)
+	}
 }
 
 func TestSearchResumesWithAGreaterBudget(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "journal")
-	var executed []trial
-	execute := func(next trial) (run, error) {
-		if slices.Contains(executed, next) {
-			t.Errorf("%+v was repeated", next)
-		}
-		executed = append(executed, next)
-		s := seeds[next.Seed]
-		if next.Mutant == "" {
-			return run{Verdict: s.baseline, CPU: s.cpu, Reached: []string{s.reaches}}, nil
-		}
-		return run{Verdict: s.mutant, CPU: s.cpu, Oracle: "exit"}, nil
+	w := &world{mutants: []string{"bug"}, kills: map[string]input{"bug": {Seed: 3}}}
+	if got := w.search(t, file, 2*time.Second)["bug"]; got.Status() != results.Survived {
+		t.Errorf("with a small budget: %+v", got)
 	}
-	killed := results.Mutant{
-		Name:      "bug",
-		Seed:      6,
-		Oracle:    "exit",
-		Tried:     3,
-		Undecided: 1,
-		Unreached: 1,
-		CPU:       3,
-		HuntCPU:   15,
+	if got := w.search(t, file, time.Hour)["bug"]; got.Seed != 3 || got.Tried != 3 {
+		t.Errorf("with a large budget: %+v", got)
 	}
-	for _, step := range []struct {
-		budget time.Duration
-		want   results.Mutant
-	}{
-		{time.Second / 2, results.Mutant{Name: "bug"}}, // all seeds are too long
-		{2 * time.Second, results.Mutant{Name: "bug", Tried: 2, Undecided: 1, Unreached: 1, CPU: 2, HuntCPU: 14}},
-		{5 * time.Second, killed},
-		{time.Hour, killed},
-		{time.Second, killed},
-		{time.Hour, results.Mutant{Name: "unreached", Unreached: 6, HuntCPU: 16}},
-	} {
-		j, err := openJournal(file, execute)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := (Limits{1, 7, step.budget}).search(j, step.want.Name); got != step.want || err != nil {
-			t.Errorf("with %s: %+v (%v), want %+v", step.budget, got, err, step.want)
+	for i, r := range w.runs {
+		if slices.Contains(w.runs[:i], r) {
+			t.Errorf("%+v was repeated", r)
 		}
 	}
 }
 
-func TestSeedsRunOnlyIfTheHeaderDoesNotKill(t *testing.T) {
-	bySeed := results.Mutant{Name: "bug", Seed: 1, Oracle: "exit", Tried: 1}
+func TestDirectedTestKillsOnlyIfItPassesWithoutTheMutant(t *testing.T) {
+	test := input{KilledBy: "TestIt"}
 	for _, c := range []struct {
-		baseline, mutant sim.Verdict // of the test
-		want             results.Mutant
-	}{
-		{sim.Good, sim.Failed, results.Mutant{Name: "bug", KilledBy: "TestIt"}},
-		{sim.Good, sim.Good, bySeed},
-		{sim.Failed, sim.Failed, bySeed},
-	} {
-		runs := map[trial]run{
-			{KilledBy: "TestIt"}:                {Verdict: c.baseline},
-			{KilledBy: "TestIt", Mutant: "bug"}: {Verdict: c.mutant},
-			{Seed: 1}:                           {Verdict: sim.Good, Reached: []string{"bug"}},
-			{Seed: 1, Mutant: "bug"}:            {Verdict: sim.Failed, Oracle: "exit"},
-		}
+		baseline, mutant sim.Verdict
+		want             bool
+	}{{sim.Good, sim.Failed, true}, {sim.Good, sim.Good, false}, {sim.Failed, sim.Failed, false}} {
+		runs := map[trial]run{{test, ""}: {Verdict: c.baseline}, {test, "bug"}: {Verdict: c.mutant}}
 		j, _ := openJournal(filepath.Join(t.TempDir(), "journal"), func(next trial) (run, error) {
 			return runs[next], nil
 		})
-		a := Analysis{config: Config{Limits: Limits{1, 1, time.Hour}}, journal: j}
-		if got, err := a.TryHeaderFirst(mutants.Mutant{Name: "bug", KilledBy: "TestIt"}); got != c.want || err != nil {
-			t.Errorf("the test is %s, and %s with the mutant: %+v (%v), want %+v",
-				c.baseline, c.mutant, got, err, c.want)
+		a := Analysis{journal: j}
+		if got, err := a.headerKills(mutants.Mutant{Name: "bug", KilledBy: "TestIt"}); got != c.want || err != nil {
+			t.Errorf("the test is %s, and %s with the mutant: killed is %t (%v)", c.baseline, c.mutant, got, err)
 		}
 	}
 }
@@ -103,7 +140,7 @@ func TestSeedsRunOnlyIfTheHeaderDoesNotKill(t *testing.T) {
 func TestInterruptedRunIsNotSaved(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "journal")
 	j, _ := openJournal(file, func(trial) (run, error) { return run{Verdict: sim.Undecided}, context.Canceled })
-	_, err := Limits{1, 7, time.Hour}.search(j, "bug")
+	err := Limits{From: 1, To: 7}.search(j, []*candidate{{budget: time.Hour}}, func(*candidate) {})
 	if saved, _ := results.ReadLines[run](file); !errors.Is(err, context.Canceled) || len(saved) > 0 {
 		t.Errorf("%v, saved %v", err, saved)
 	}
@@ -116,7 +153,7 @@ func TestJournalRemembersFailedSeedsButNotTests(t *testing.T) {
 		want    []string
 	}{{sim.Failed, []string{"TestIt", "seed 1"}}, {sim.Good, []string{"seed 1"}}} {
 		j, _ := openJournal(file, func(trial) (run, error) { return run{Verdict: step.verdict}, nil })
-		for _, next := range []trial{{Seed: 1}, {Mutant: "bug", Seed: 2}, {KilledBy: "TestIt"}} {
+		for _, next := range []trial{{input{Seed: 1}, ""}, {input{Seed: 2}, "bug"}, {input{KilledBy: "TestIt"}, ""}} {
 			if _, err := j.get(next); err != nil {
 				t.Fatal(err)
 			}
