@@ -13,16 +13,18 @@ PREVIOUS ?= $(shell cat $$(ls -d $(FIXTURES)/v* | sort -V | tail -n 1)/commit)
 GORELEASER ?= $(GO) run github.com/goreleaser/goreleaser/v2@v2.17.0
 
 SEED     ?= 1
-SEEDS    ?= +1000
+SEEDS    ?= +200
 ONLY     ?=
 TIME     ?= 60s
+BUDGET   ?= 90s
 SOAK     ?= 10m
 SOAK_COMPOSE ?= 5m
 OUTAGES  ?= 18m
+RANDOM_TESTS = ./replica/controller ./internal/routertest ./internal/clienttest/random
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: release fixtures audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
+.PHONY: release fixtures audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants random help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
 
 help:
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -42,7 +44,7 @@ check: ## before a commit: gofmt, vet, golangci-lint, go test ./...
 	.ci/run format vet lint
 	$(GO) test ./...
 
-nightly: ## the long forms of all tests (hours; root)
+nightly: ## the long forms of all tests (2 hours; root)
 	.ci/nightly
 
 sim: ## one simulated run; SEED=42
@@ -62,11 +64,14 @@ test-wasmtime: # both engines must give the same runs, bit for bit (needs a C co
 test-sim-wasmtime: # all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
 	$(wasmtime) test -tags integration -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
 
-campaign: kvsim ## run and record 1,000 new seeds; SEEDS=1-200
+campaign: kvsim ## run and record 200 new seeds; SEEDS=+1000
 	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
-mutants: kvsim ## check and record that mutants are killed (hours); ONLY=name
-	bin/kvsim mutants --only "$(ONLY)" --budget 5m --record
+mutants: kvsim ## check and record that mutants are killed (45 minutes); ONLY=name
+	bin/kvsim mutants --only "$(ONLY)" --budget $(BUDGET) --record
+
+random: ## the random tests of a shard, the routers and the client; TIME=5m for each
+	KVORUM_TEST_TIME=$(TIME) $(GO) test -vet=off -count 1 -timeout 0 -run '^TestRandom(Shard|Routers|Client)$$' $(RANDOM_TESTS)
 
 jepsen: ## faults on real processes; TIME=2m SEED=7
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite

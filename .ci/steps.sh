@@ -46,14 +46,18 @@ start_background() {
 	set +m
 }
 
+# await_background waits for the steps at low priority, if there are any, and prints their output.
+await_background() {
+	[ -n "$background" ] || return 0
+	echo "=== waiting for the steps at low priority"
+	wait "$background" || echo "FAILED to run the steps at low priority" >>"$results/failed"
+	background=
+	cat "$results/background"
+}
+
 # finish waits for all steps, prints their times and failures, and exits.
 finish() {
-	if [ -n "$background" ]; then
-		echo "=== waiting for the steps at low priority"
-		wait "$background" || echo "FAILED to run the steps at low priority" >>"$results/failed"
-		background=
-		cat "$results/background"
-	fi
+	await_background
 	echo "=== summary (CPU time is without containers)"
 	cat "$results/output"
 	awk '{ printf "%5d s, %5d s of CPU time  %s\n", $1, $2 + $3, $4 }' "$results/times"
