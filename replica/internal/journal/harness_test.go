@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -35,18 +36,37 @@ const (
 	losesFirstHalf
 )
 
-// testNode is a journal with two logs, on a disk in memory. It implements File.
+// part returns the part of a write that takes place, with its offset.
+func (f fault) part(b []byte, offset int64) ([]byte, int64) {
+	if f == isTorn {
+		return b[:512], offset
+	}
+	if f == losesFirstHalf {
+		return b[len(b)/2:], offset + int64(len(b)/2)
+	}
+	return b, offset
+}
+
+const logCount = 3
+
+// testNode is a journal with several logs, on a disk in memory. It implements File.
 type testNode struct {
 	t        tester
 	journal  *Journal
-	logs     [2]*Log // nil: closed
-	archives [2]*testArchive
+	logs     [logCount]*Log // nil: closed
+	archives [logCount]*testArchive
 
 	mu              sync.Mutex
 	cached, durable []byte
 	faults          []fault // of the next writes
+	crashesAtEnd    bool    // no write takes place after the last of the faults
 	hasCrashed      bool
 	beforeIO        func() // may be nil
+
+	// If triesPowerLoss is set, each write to the journal first checks that the journal could be
+	// loaded if the power failed during that write. powerLossErr is the first such error.
+	triesPowerLoss bool
+	powerLossErr   error
 }
 
 func newTestNode(t tester) *testNode {
@@ -54,20 +74,21 @@ func newTestNode(t tester) *testNode {
 	must(t, Format(&file, MinBytes))
 	n := &testNode{t: t, cached: file.Bytes(), durable: bytes.Clone(file.Bytes())}
 	for i := range n.archives {
-		n.archives[i] = &testArchive{n, map[uint64]*raft.Log{}}
+		n.archives[i] = &testArchive{disk: n, entries: map[uint64]*raft.Log{}}
 	}
 	must(t, n.start())
 	return n
 }
 
 func (n *testNode) start() (err error) {
-	n.hasCrashed, n.faults = false, nil
+	n.hasCrashed, n.crashesAtEnd, n.faults = false, false, nil
 	n.journal, err = Load(n, func(id uint64, use func(Archive) error) error { return use(n.archives[id]) })
 	if err != nil {
 		return err
 	}
-	n.open(0)
-	n.open(1)
+	for i := range n.logs {
+		n.open(i)
+	}
 	return n.journal.Start()
 }
 
@@ -99,6 +120,7 @@ func (n *testNode) write(do func(fault)) error {
 		f = isLost
 	} else if len(n.faults) > 0 {
 		f, n.faults = n.faults[0], n.faults[1:]
+		n.hasCrashed = n.crashesAtEnd && len(n.faults) == 0
 	}
 	if f != isLost {
 		do(f)
@@ -114,12 +136,10 @@ func (n *testNode) WriteAt(b []byte, offset int64) (int, error) {
 		n.beforeIO()
 	}
 	return len(b), n.write(func(f fault) {
-		if f == isTorn {
-			b = b[:512]
+		if n.triesPowerLoss && n.powerLossErr == nil {
+			n.powerLossErr = n.tryPowerLoss(b, offset)
 		}
-		if f == losesFirstHalf {
-			b, offset = b[len(b)/2:], offset+int64(len(b)/2)
-		}
+		b, offset := f.part(b, offset)
 		if f != isOnlyOnDisk {
 			copy(n.cached[offset:], b)
 		}
@@ -127,6 +147,21 @@ func (n *testNode) WriteAt(b []byte, offset int64) (int, error) {
 			copy(n.durable[offset:], b)
 		}
 	})
+}
+
+// tryPowerLoss loads copies of the durable file in which only a part of a write has taken place.
+// The caller holds mu.
+func (n *testNode) tryPowerLoss(b []byte, offset int64) error {
+	for _, f := range []fault{isTorn, losesFirstHalf} {
+		file := &testNode{cached: bytes.Clone(n.durable)}
+		written, at := f.part(b, offset)
+		copy(file.cached[at:], written)
+		if _, err := Load(file, nil); err != nil {
+			return fmt.Errorf("if the power fails after %d of %d bytes were written at offset %d, the journal %w",
+				len(written), len(b), at, err)
+		}
+	}
+	return nil
 }
 
 func (n *testNode) ReadAt(b []byte, offset int64) (count int, err error) {
@@ -142,6 +177,15 @@ func (n *testNode) Close() error { return nil }
 type testArchive struct {
 	disk    *testNode
 	entries map[uint64]*raft.Log
+	isFull  bool // all writes to this archive fail
+}
+
+func (a *testArchive) write(do func()) error {
+	var isFull bool
+	if a.disk.locked(func() { isFull = a.isFull }); isFull {
+		return syscall.ENOSPC
+	}
+	return a.disk.write(func(fault) { do() })
 }
 
 func (a *testArchive) Settle() error               { return nil }
@@ -159,7 +203,7 @@ func (a *testArchive) edge(of func([]uint64) uint64) (index uint64) {
 }
 
 func (a *testArchive) StoreLogs(entries []*raft.Log) error {
-	return a.disk.write(func(fault) {
+	return a.write(func() {
 		for _, e := range entries {
 			a.entries[e.Index] = e
 		}
@@ -167,7 +211,7 @@ func (a *testArchive) StoreLogs(entries []*raft.Log) error {
 }
 
 func (a *testArchive) DeleteRange(low, high uint64) error {
-	return a.disk.write(func(fault) {
+	return a.write(func() {
 		maps.DeleteFunc(a.entries, func(index uint64, _ *raft.Log) bool { return low <= index && index <= high })
 	})
 }

@@ -1,8 +1,11 @@
 package journal
 
 import (
+	"errors"
 	"maps"
+	"runtime/debug"
 	"slices"
+	"syscall"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -20,12 +23,21 @@ func part(m logModel, keep span) logModel {
 type nodeModel struct {
 	node   *testNode
 	term   uint64
-	want   [2]logModel
-	failed [2][]logModel // what failed writes may leave after a restart
+	want   [logCount]logModel
+	failed [logCount][]logModel // what failed writes may leave after a restart
+
+	refusedByFullRing int
 }
 
+var (
+	anyLog   = rapid.IntRange(0, logCount-1)
+	anyFault = rapid.SampledFrom([]fault{
+		succeeds, isOnlyCached, isDurable, isTorn, losesFirstHalf, isOnlyOnDisk, isLost,
+	})
+)
+
 func (m *nodeModel) drawLog(t *rapid.T) (int, *Log) {
-	i := rapid.IntRange(0, 1).Draw(t, "log")
+	i := anyLog.Draw(t, "log")
 	if m.node.logs[i] == nil {
 		t.Skip()
 	}
@@ -41,21 +53,40 @@ func (m *nodeModel) note(i int, after logModel, err error) {
 }
 
 func (m *nodeModel) Append(t *rapid.T) {
-	i, log := m.drawLog(t)
+	i, _ := m.drawLog(t)
 	for range rapid.IntRange(1, 12).Draw(t, "writes") {
-		m.term++
-		size := rapid.SampledFrom([]int{700, 0, 2500, 5000, 9000}).Draw(t, "size")
-		next := log.span().last + 1
-		after := maps.Clone(m.want[i])
-		if size < 5000 && rapid.IntRange(0, 20).Draw(t, "gap") == 7 {
-			next, after = next+5, logModel{}
-		}
-		entries := newEntries(next, m.term, rapid.IntRange(1, 3).Draw(t, "entries"), size)
-		for _, e := range entries {
-			after[e.Index] = e.Term
-		}
-		m.note(i, after, log.StoreLogs(entries))
+		_ = m.appendOnce(t, i)
 	}
+}
+
+// AppendToAll mixes the records of the open logs in the ring.
+func (m *nodeModel) AppendToAll(t *rapid.T) {
+	for _, i := range rapid.SliceOfN(anyLog, 4, 16).Draw(t, "logs") {
+		if m.node.logs[i] != nil {
+			_ = m.appendOnce(t, i)
+		}
+	}
+}
+
+// appendOnce writes a few entries to a log, and notes the result in the model.
+func (m *nodeModel) appendOnce(t *rapid.T, i int) error {
+	m.term++
+	log, after := m.node.logs[i], maps.Clone(m.want[i])
+	size := rapid.SampledFrom([]int{700, 0, 2500, 5000, 9000}).Draw(t, "size")
+	next, fitsInFrame := log.span().last+1, size < 5000
+	if fitsInFrame && rapid.IntRange(0, 20).Draw(t, "gap") == 7 {
+		next, after = next+5, logModel{}
+	}
+	entries := newEntries(next, m.term, rapid.IntRange(1, 3).Draw(t, "entries"), size)
+	for _, e := range entries {
+		after[e.Index] = e.Term
+	}
+	err := log.StoreLogs(entries)
+	if fitsInFrame && errors.Is(err, syscall.ENOSPC) {
+		m.refusedByFullRing++
+	}
+	m.note(i, after, err)
+	return err
 }
 
 func (m *nodeModel) Delete(t *rapid.T) {
@@ -77,7 +108,7 @@ func (m *nodeModel) Trim(t *rapid.T) {
 }
 
 func (m *nodeModel) CloseOrOpen(t *rapid.T) {
-	if i := rapid.IntRange(0, 1).Draw(t, "log"); m.node.logs[i] == nil {
+	if i := anyLog.Draw(t, "log"); m.node.logs[i] == nil {
 		m.node.open(i)
 	} else {
 		_, m.node.logs[i] = m.node.logs[i].Close(), nil
@@ -85,10 +116,38 @@ func (m *nodeModel) CloseOrOpen(t *rapid.T) {
 }
 
 func (m *nodeModel) BreakDisk(t *rapid.T) {
-	faults := rapid.SliceOfN(
-		rapid.SampledFrom([]fault{succeeds, isOnlyCached, isDurable, isTorn, losesFirstHalf, isOnlyOnDisk, isLost}), 1,
-		8).Draw(t, "faults")
+	faults := rapid.SliceOfN(anyFault, 1, 8).Draw(t, "faults")
 	m.node.locked(func() { m.node.faults = faults })
+}
+
+// FillArchive makes the writes to one archive fail until RepairDisk, so that the ring fills up.
+func (m *nodeModel) FillArchive(t *rapid.T) {
+	archive := m.node.archives[anyLog.Draw(t, "log")]
+	m.node.locked(func() { archive.isFull = true })
+	m.AppendToAll(t)
+}
+
+// RepairDisk ends all faults, and checks that a log can be written again.
+func (m *nodeModel) RepairDisk(t *rapid.T) {
+	i, _ := m.drawLog(t)
+	m.node.locked(func() {
+		m.node.faults = nil
+		for _, archive := range m.node.archives {
+			archive.isFull = false
+		}
+	})
+	if m.appendOnce(t, i) != nil { // the write may have waited for a checkpoint that had already failed
+		must(t, m.appendOnce(t, i))
+	}
+}
+
+// CrashWhileWriting stops the node during one of the next writes to the journal or to an archive.
+func (m *nodeModel) CrashWhileWriting(t *rapid.T) {
+	faults := slices.Repeat([]fault{succeeds}, rapid.IntRange(0, 12).Draw(t, "writes before"))
+	faults = append(faults, anyFault.Draw(t, "fault"))
+	m.node.locked(func() { m.node.faults, m.node.crashesAtEnd = faults, true })
+	m.AppendToAll(t)
+	m.Restart(t)
 }
 
 func (m *nodeModel) Restart(t *rapid.T) {
@@ -108,6 +167,7 @@ func (m *nodeModel) Restart(t *rapid.T) {
 }
 
 func (m *nodeModel) Check(t *rapid.T) {
+	m.node.locked(func() { must(t, m.node.powerLossErr) })
 	for i, log := range m.node.logs {
 		if log != nil && !maps.Equal(termsOf(t, log), m.want[i]) {
 			t.Fatalf("log %d is %v, want %v", i, termsOf(t, log), m.want[i])
@@ -115,12 +175,24 @@ func (m *nodeModel) Check(t *rapid.T) {
 	}
 }
 
+// TestJournalAgainstModel lets several logs share the smallest ring while the disk or single
+// archives fail and the node crashes. After each step, it compares every log with a model.
 func TestJournalAgainstModel(t *testing.T) {
-	for range 3 {
-		rapid.Check(t, func(t *rapid.T) {
-			m := &nodeModel{node: newTestNode(t), want: [2]logModel{{}, {}}}
-			t.Repeat(rapid.StateMachineActions(m))
-			m.node.crash(false)
-		})
+	// Loading the journal at every write makes much garbage on a tiny heap. With the default
+	// setting, the collector would take most of the time.
+	defer debug.SetGCPercent(debug.SetGCPercent(1000))
+	refusedByFullRing := 0
+	rapid.Check(t, func(t *rapid.T) {
+		m := &nodeModel{node: newTestNode(t)}
+		for i := range m.want {
+			m.want[i] = logModel{}
+		}
+		m.node.locked(func() { m.node.triesPowerLoss = true })
+		t.Repeat(rapid.StateMachineActions(m))
+		m.node.crash(false)
+		refusedByFullRing += m.refusedByFullRing
+	})
+	if refusedByFullRing == 0 {
+		t.Error("no write has found the ring full")
 	}
 }
