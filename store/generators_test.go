@@ -186,7 +186,7 @@ func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]
 	o.Keys = append(o.Keys, rapid.SliceOfN(keys, 0, 4).Draw(t, "keys")...)
 	if kind == CommandCommit {
 		o.Deadline = pick[uint64](t, "deadline", maxTime, maxTime, 1000, 0)
-		o.ReadElsewhere = pick[uint32](t, "read elsewhere", 0, MaxTransactionReads)
+		o.ReadElsewhere = pick[uint32](t, "read elsewhere", 0, MaxTransactionReads, 0, MaxTransactionReads-1)
 		o.FirstDeadlineElsewhere = pick[uint64](t, "first deadline elsewhere", 0, 0, 2000, 1000)
 	}
 	if kind == CommandCommit || kind == CommandDecide {

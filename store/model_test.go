@@ -30,6 +30,8 @@ func TestMachineAgainstModel(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"apply":           r.apply,
 			"apply more":      r.apply,
+			"apply few":       r.applyFew,
+			"reach a limit":   r.reachLimit,
 			"retry":           r.retry,
 			"old entries":     r.oldEntries,
 			"entry of Raft":   r.entryOfRaft,
@@ -83,6 +85,11 @@ func (r *modelTest) apply(t *rapid.T) {
 	r.applyCommands(t, rapid.SliceOfN(r.commands, 8, 40).Draw(t, "commands")...)
 }
 
+// applyFew shows what an entry leaves to the next entries, which many commands would cover up.
+func (r *modelTest) applyFew(t *rapid.T) {
+	r.applyCommands(t, rapid.SliceOfN(r.commands, 0, 2).Draw(t, "commands")...)
+}
+
 // retry sends earlier commands again, as clients do.
 func (r *modelTest) retry(t *rapid.T) {
 	r.applyCommands(t, r.log[len(r.log)-rapid.IntRange(1, len(r.log)).Draw(t, "age")].Commands...)
@@ -106,6 +113,10 @@ func (r *modelTest) applyCommands(t *rapid.T, commands ...store.Command) {
 			Elapsed: reading - min(reading, pick("out of order", 0, 0, 5)),
 		},
 	}
+	r.applyStep(t, step)
+}
+
+func (r *modelTest) applyStep(t *rapid.T, step commitlog.Step) {
 	encoded := store.AppendEntry(nil, step.Entry) // the model gets the original, which tests the codec
 	step.Effects = r.model.Apply(step.Index, step.Term, step.Entry)
 	must(t, "apply", commitlog.CompareEntry(r.machine, encoded, &step, r.model))
@@ -195,6 +206,7 @@ func (r *modelTest) split(t *rapid.T) {
 func (r *modelTest) check(t *rapid.T) {
 	now := r.machine.View()
 	must(t, "state", commitlog.CompareState(now, r.model))
+	r.checkExpiryBounds(t)
 	if voters := now.Configuration().Voters; !slices.Equal(voters, r.voters) {
 		t.Fatalf("voters %v, want %v", voters, r.voters)
 	}
@@ -214,6 +226,27 @@ func (r *modelTest) check(t *rapid.T) {
 		if areKept && len(changes) == 0 && now.Owns([]byte(c.Key)) {
 			t.Fatalf("the change %+v is skipped", c)
 		}
+	}
+}
+
+// checkExpiryBounds checks the times from which a leader learns that rows need an entry to expire.
+func (r *modelTest) checkExpiryBounds(t *rapid.T) {
+	expiry, deadline := uint64(math.MaxUint64), uint64(math.MaxUint64)
+	for key, row := range r.model.Rows {
+		switch _, isLocked := r.model.Locks[key]; {
+		case isLocked:
+		case row.Deadline > 0:
+			deadline = min(deadline, row.Deadline)
+		case row.Expires > 0:
+			expiry = min(expiry, row.Expires)
+		}
+	}
+	v := r.machine.View()
+	if v.NextExpiry() != expiry || v.NextExpiryBound() > expiry {
+		t.Fatalf("the next expiry is %d with the lower bound %d, want %d", v.NextExpiry(), v.NextExpiryBound(), expiry)
+	}
+	if v.NextDeadlineBound() > deadline {
+		t.Fatalf("the lower bound of deadlines is %d, but a row has the deadline %d", v.NextDeadlineBound(), deadline)
 	}
 }
 
