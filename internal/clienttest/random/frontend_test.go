@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -95,6 +96,9 @@ func (f *frontEnd) faultFor(e *exchange) fault {
 	}
 	if o := f.outageAt(e.request.Host); o != nil {
 		return o.Request
+	}
+	if planned, found := f.ledger.plannedFault(e); found && !f.plan.OnlyOneEndpointHangs {
+		return planned
 	}
 	if isRetry {
 		return next(f.plan.Retries, &f.retries)
@@ -244,8 +248,13 @@ func (f *frontEnd) deliver(e *exchange, answer *reply, conn net.Conn, peer *clie
 	if e.fault.Position >= 0.25 {
 		position = len(text) - 1 - int((e.fault.Position-0.25)/0.75*float64(len(answer.body)))
 	}
+	if e.fault.Reply == cutAfterLine && answer.isStream {
+		lines := slices.Collect(bytes.Lines(answer.body))
+		lost := 1 + int(e.fault.Position*float64(len(lines)-1))
+		position = len(text) - len(slices.Concat(lines[len(lines)-lost:]...))
+	}
 	switch e.fault.Reply {
-	case cutReply:
+	case cutReply, cutAfterLine:
 		send(conn, text[:position])
 		return false
 	case stallReply:

@@ -120,6 +120,19 @@ func (l *ledger) addListing(listed *listing) {
 	l.listings = append(l.listings, listed)
 }
 
+// plannedFault returns the fault that one of the calls in a request has planned for that request.
+func (l *ledger) plannedFault(e *exchange) (fault, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range e.attempts {
+		o := l.latest[claim{e.request.UserAgent(), a.signature}]
+		if o != nil && len(o.attempts) < len(o.call.plan.Faults) {
+			return o.call.plan.Faults[len(o.attempts)], true
+		}
+	}
+	return fault{}, false
+}
+
 // attribute adds the attempts of a request that has just arrived to their operations.
 func (l *ledger) attribute(e *exchange) {
 	l.mu.Lock()

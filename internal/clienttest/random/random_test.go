@@ -44,7 +44,7 @@ func TestRandomClient(t *testing.T) {
 	t.Log(totals)
 	for _, what := range []string{
 		"applied", "not-applied", "unknown", "replayed", "auto-batched", "executed late", "listed items",
-		"watch events", "tenures", "renewals of leases",
+		"watch events", "tenures", "renewals of leases", "refused in a cut reply",
 	} {
 		if totals[what] == 0 {
 			t.Errorf("no scenario has counted anything as %q", what)
@@ -322,6 +322,9 @@ func (w *world) check() {
 		for _, a := range o.attempts {
 			if a.exchange.kind == autoBatchRequest {
 				w.report.count("auto-batched")
+			}
+			if e := a.exchange; e.fault.Request == refuseLines && e.fault.Reply == cutAfterLine && a.executed == 0 {
+				w.report.count("refused in a cut reply")
 			}
 			if a.executed > o.call.ended {
 				w.report.count("executed late")

@@ -70,7 +70,8 @@ type callPlan struct {
 	Patience         time.Duration      // when the context ends; 0: never
 	Cancels          bool               // the context has no deadline, and is cancelled instead
 	IdempotencyKey   bool
-	Repeats          bool // the caller repeats the write after an unknown outcome
+	Repeats          bool    // the caller repeats the write after an unknown outcome
+	Faults           []fault // for the first requests of the call, instead of the faults of the faultPlan
 }
 
 type operationPlan struct {
@@ -176,6 +177,8 @@ const (
 	stallReply   replyFate = "stall"
 	// endReply ends a stream early but properly, so that HTTP reports no error.
 	endReply replyFate = "end early"
+	// cutAfterLine cuts a stream after one or more whole lines, and any other reply like cutReply.
+	cutAfterLine replyFate = "cut after a line"
 )
 
 // fault is what happens to one request and its reply. The zero value is no fault.
@@ -344,7 +347,38 @@ func (d drawer) callPlan() callPlan {
 	case deletePrefixCall:
 		p.List.Prefix = oneOf(d, prefixes...)
 	}
+	canSucceedInPart := p.Kind == batchCall || p.Kind == deletePrefixCall
+	if d.chance(0.05) || (canSucceedInPart && d.chance(0.6)) {
+		p.Faults = d.faultSeries(p.Kind)
+	}
 	return p
+}
+
+// faultSeries draws faults for one call: the first request succeeds in part, and the following
+// requests fail. The client must then combine what it has learned from several requests. Faults
+// that are drawn independently seldom last until the call gives up.
+func (d drawer) faultSeries(kind callKind) []fault {
+	refusal := func(request requestFate, reply replyFate) fault {
+		return fault{
+			Request:    request,
+			Code:       oneOf(d, refusals...),
+			RetryAfter: 1,
+			Lines:      1 + d.below(255),
+			Reply:      reply,
+			Position:   d.fraction(),
+		}
+	}
+	first := refusal(refuseLines, cutAfterLine)
+	if kind == deletePrefixCall {
+		first = fault{Reply: endReply}
+	}
+	failure := func() fault {
+		return oneOf(d, fault{Reply: loseReply}, fault{Reply: loseReply}, fault{Request: loseRequest},
+			refusal(refuseRequest, ""), refusal(refuseRequest, ""), refusal(refuseLines, cutAfterLine))
+	}
+	second := failure()
+	rest := slices.Repeat([]fault{oneOf(d, second, failure())}, oneOf(d, 0, 1, 5, 5))
+	return append([]fault{first, second}, rest...)
 }
 
 func (d drawer) operationPlan() operationPlan {
