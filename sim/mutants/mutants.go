@@ -71,7 +71,10 @@ func readFile(path string) (Mutant, error) {
 // RandomTests names the random tests of components. Like the seeds of the simulator, they are not
 // written for any particular bug.
 func RandomTests() []string {
-	return []string{"TestRandomShard", "TestRandomRouters", "TestRandomClient"}
+	return []string{
+		"TestRandomShard", "TestRandomRouters", "TestRandomClient",
+		"TestJournalAgainstModel", "TestMachineAgainstModel",
+	}
 }
 
 var testFunction = regexp.MustCompile(`\nfunc (Test\w+)\(`)
