@@ -20,8 +20,8 @@ func TestMoreSeedsAreGood(t *testing.T) { runSeeds(t, 2, 4) }
 
 // TestSchedulesOfFixedBugsPass runs every schedule that once found a bug. With later versions of
 // kvorum, such a schedule may no longer find it, so each bug also has a unit test.
-// Those about the journal, checkpoints, a small node, a large shard and the expiry of writers
-// found none: they have what few seeds have.
+// Those about the journal, checkpoints, a small node, a large shard, the expiry of writers and
+// greedy neighbors found none: they have what few seeds have.
 func TestSchedulesOfFixedBugsPass(t *testing.T) {
 	names, err := filepath.Glob("testdata/regressions/*.json")
 	if err != nil || len(names) == 0 {
