@@ -87,17 +87,17 @@ func (r *Replica) readable(view *store.View, key []byte) error {
 }
 
 // notOwner returns the error for a key that the shard does not own. movedTo is the shard to which
-// the key was handed over, or 0 if this shard never owned the key. The error lists all buckets of
-// the slot that moved to that shard, not just the key's bucket. The router needs that to keep a
-// slot's writes to one shard together; otherwise writes with sequence numbers could overtake each
-// other.
+// the key was handed over, or 0 if this shard never owned the key. The error lists all buckets
+// that moved to that shard, not just those of the key's slot. A router that knew only some of them
+// would send a part of a batch to the new shard directly and the rest through this shard, so the
+// numbered writes of one writer could overtake each other.
 func notOwner(shard wire.Shard, view *store.View, slot store.Slot, movedTo wire.Shard) *wire.Error {
 	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d does not belong to shard %d at epoch %d",
 		slot, shard, view.Epoch())
 	if movedTo != 0 {
 		refusal.Code = wire.CodeSlotMoved
 		refusal.MovedTo = movedTo
-		refusal.Moved = view.Ownership().HandedTo(movedTo).InSlot(slot).String()
+		refusal.Moved = view.Ownership().HandedTo(movedTo).String()
 	}
 	return refusal
 }

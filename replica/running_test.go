@@ -155,6 +155,22 @@ func TestKeyThatASplitHasMovedIsRefused(t *testing.T) {
 	})
 }
 
+// A router that learned only the slot of the refused key would send a batch to the new shard by two
+// routes. A later write could then arrive first, and an import would skip the earlier line.
+func TestRefusalNamesAllBucketsThatHaveMoved(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r, moved := leadingReplica(t), store.WholeSlots('a', 'k')
+		split := store.Split{NewShard: 1, Epoch: 2, Buckets: moved}
+		if _, err := r.Admin().ChangeSplit(t.Context(), store.CommandSplit, split); err != nil {
+			t.Fatal(err)
+		}
+		_, err := r.Execute(t.Context(), &kv.Request{Operation: kv.Put, Key: []byte("k")})
+		if err == nil || wire.AsError(err).Moved != moved.String() {
+			t.Errorf("got %#v, want a refusal that names the buckets %v", err, moved)
+		}
+	})
+}
+
 func TestRemovalAfterTheEndOfADrainIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		admin := leadingReplica(t).Admin()

@@ -12,8 +12,8 @@ type Error struct {
 	Detail string // what happened and what to do
 	Leader string // with CodeMisdirected: the presumed leader, or "" if none is known
 	// MovedTo and Moved are set with CodeSlotMoved. MovedTo is the shard that now owns the key.
-	// Moved lists the buckets of the key's slot that this shard has received, such as
-	// "101:128-255".
+	// Moved lists all buckets that this shard has received from the refusing shard, such as
+	// "3,9-11,101:128-255".
 	MovedTo Shard
 	Moved   string
 	// RetryAfter is the number of seconds that the client should wait. It is used only if it

@@ -207,7 +207,7 @@ func TestOldOwnerOfADividedSlotExecutesItsPartOfASequence(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer results.Close()
-		moved := store.WholeSlots('e').Without(parent.Controller().View().Buckets())
+		moved := store.AllBuckets().Without(parent.Controller().View().Buckets())
 		for _, req := range requests {
 			reply, err := results.Next()
 			hasMoved := moved.Has(store.BucketOf(req.Key))
