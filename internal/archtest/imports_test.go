@@ -214,6 +214,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/testcluster": {
 			[]string{
 				"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/network", "internal/node",
+				"store",
 			},
 			none,
 		},

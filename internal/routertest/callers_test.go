@@ -36,7 +36,9 @@ func (r *run) perform(c call) {
 		}
 		group.Wait()
 	case batchCall:
-		r.sendBatch(c)
+		r.sendRecords(c, r.newBatchRecords(c))
+	case numberedBatchCall:
+		r.sendNumberedBatch(c)
 	case listCall, countCall, deletePrefixCall:
 		r.list(c)
 	}
@@ -128,13 +130,15 @@ func (r *run) repeatLater(rec *record) {
 	c := rec.call
 	c.Retries = false
 	last := rec.replies[len(rec.replies)-1]
+	// An idle shard may repeat a stored refusal for any time, because only a log entry removes it.
+	wasApplied := last.failure == nil && (c.Kind == transactionCall || last.results[0].code == "")
 	switch {
 	case time.Duration(r.now()-rec.began) < lifetime-margin:
 		r.send(rec, c)
 		if c.Kind == singleCall && last.failure == nil {
 			r.checkStoredResult(rec, last.results[0])
 		}
-	case time.Duration(r.now()-last.ended) > lifetime+2*margin && last.failure == nil:
+	case time.Duration(r.now()-last.ended) > lifetime+2*margin && wasApplied:
 		fresh := r.newRecord(c)
 		fresh.writeID, fresh.idempotencyKey = rec.writeID, rec.idempotencyKey
 		if r.send(fresh, c).replayed {
@@ -272,10 +276,8 @@ func (r *run) transact(ctx context.Context, caller *client.Client, c call, optio
 	return p
 }
 
-func (r *run) sendBatch(c call) {
-	caller, ctx, cancel := r.begin(c)
-	defer cancel()
-	var records []*record
+// newBatchRecords returns a record for each operation of a batch.
+func (r *run) newBatchRecords(c call) (records []*record) {
 	var last [maxKeys]*record
 	for _, o := range c.Operations {
 		single := c
@@ -284,12 +286,32 @@ func (r *run) sendBatch(c call) {
 		rec.after, last[o.Key] = last[o.Key], rec
 		records = append(records, rec)
 	}
+	return records
+}
+
+// sendRecords sends the operations of some records as one batch, in the way that c says.
+func (r *run) sendRecords(c call, records []*record) {
+	caller, ctx, cancel := r.begin(c)
+	defer cancel()
+	var operations []client.Op
+	for _, rec := range records {
+		o := rec.call.Operations[0]
+		if rec.writeID.IsZero() {
+			operations = append(operations, o.forClient(r.Keys[o.Key]))
+		} else {
+			operations = append(operations, o.forClient(r.Keys[o.Key], client.WriteID(rec.writeID)))
+		}
+	}
+	convert := replyOfLine
+	if c.Kind == numberedBatchCall {
+		convert = replyOfNumberedLine
+	}
 	began := time.Now()
-	results, _ := caller.Batch(ctx, r.clientOperations(c.Operations)) // each result has its own error
+	results, _ := caller.Batch(ctx, operations, client.OnlyThisCall()) // each result has its own error
 	ended := r.now()
 	r.checkDuration(c, time.Since(began))
 	for i, rec := range records {
-		p := replyOfLine(c.Operations[i], results[i])
+		p := convert(rec.call.Operations[0], results[i])
 		p.ended = ended
 		r.addReply(rec, rec.call, p)
 	}
@@ -343,20 +365,21 @@ func (r *run) clientOperations(list []operation) (converted []client.Op) {
 	return converted
 }
 
-func (o operation) forClient(key string) client.Op {
+func (o operation) forClient(key string, options ...client.Option) client.Op {
+	options = append(options, o.options()...)
 	switch {
 	case o.Kind == get:
 		return client.OpGet(key)
 	case o.Kind == put:
-		return client.OpPut(key, []byte(o.value), o.options()...)
+		return client.OpPut(key, []byte(o.value), options...)
 	case o.Kind == remove:
-		return client.OpDelete(key, o.options()...)
+		return client.OpDelete(key, options...)
 	case o.Kind == increment:
-		return client.OpIncrement(key, o.By, o.options()...)
+		return client.OpIncrement(key, o.By, options...)
 	case o.IsDeadline:
-		return client.OpSetDeadline(key, o.deadline, o.options()...)
+		return client.OpSetDeadline(key, o.deadline, options...)
 	}
-	return client.OpSetExpiry(key, o.Expiry, o.options()...)
+	return client.OpSetExpiry(key, o.Expiry, options...)
 }
 
 func (o operation) options() (options []client.Option) {

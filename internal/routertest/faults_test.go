@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 type faultKind string
@@ -21,6 +22,7 @@ const (
 	reset         faultKind = "reset" // closes the connections of one server after the other
 	delay         faultKind = "delay"
 	limitRequests faultKind = "limit requests"
+	disturbCalls  faultKind = "disturb calls" // delays or loses some kinds of calls between servers
 )
 
 // maxShards limits the splits, because each shard costs CPU time even while it is idle.
@@ -39,6 +41,7 @@ type fault struct {
 	Latency     time.Duration
 	MaxRequests int64
 	Times       int // of a reset or a transfer, with pauses of Duration
+	Calls       []testcluster.CallFault
 }
 
 // drawFaults draws the faults of one burst.
@@ -84,13 +87,16 @@ func (d *drawer) drawFault(kind faultKind) fault {
 		f.Times, f.Duration = d.size(2, 20), d.duration(time.Millisecond, 100*time.Millisecond)
 	case transfer:
 		f.Times, f.Duration = d.size(1, 4), d.duration(time.Millisecond, 100*time.Millisecond)
+	case disturbCalls:
+		step := oneOf(d, stepsOfCalls[oneOf(d, d.callKinds...)]...)
+		f.Calls = d.drawCallFaults(step, d.duration(time.Millisecond, time.Second))
 	case snapshot:
 	}
 	return f
 }
 
 // inject starts a fault, and returns when the fault has ended.
-func (r *run) inject(f fault) {
+func (r *run) inject(f fault, callersDone <-chan struct{}) {
 	wait(f.Start)
 	host := r.hosts[f.Server]
 	switch f.Kind {
@@ -117,10 +123,24 @@ func (r *run) inject(f fault) {
 		r.shaper.Set(host, memnet.Link{Delay: f.Latency})
 		wait(f.Duration)
 		r.shaper.Set(host, memnet.Link{})
+	case disturbCalls:
+		r.disturbCalls(f, callersDone)
 	case limitRequests:
 		r.setMaxRequests(f.MaxRequests)
 		wait(f.Duration)
 		r.setMaxRequests(node.DefaultMaxRequests)
+	}
+}
+
+// disturbCalls ends early if the callers are done, because an idle cluster costs CPU time.
+func (r *run) disturbCalls(f fault, callersDone <-chan struct{}) {
+	end := r.cluster.Links.DisturbCalls(f.Calls, func(hit testcluster.CallFault) {
+		r.coverage.add("disturbed "+hit.Call, 1)
+	})
+	defer end()
+	select {
+	case <-time.After(f.Duration):
+	case <-callersDone:
 	}
 }
 

@@ -89,6 +89,9 @@ func (m *model) execution(r *record, answers []reply) *step {
 			if !ok || slices.ContainsFunc(answers, func(p reply) bool { return !p.results[i].admits(want) }) {
 				return false
 			}
+			if changed := &next[o.Key]; changed.version != st[o.Key].version {
+				changed.changedAfter = max(changed.changedAfter, r.began)
+			}
 		}
 		isUseful := !s.isOptional || next != *st
 		*st = next

@@ -66,6 +66,8 @@ type keyState struct {
 	version int // index into the versions of the key
 	// expires is the earliest time at which the key may expire, or 0 if the key must not expire.
 	expires instant
+	// changedAfter is a time before which the key cannot have reached this version.
+	changedAfter instant
 }
 
 // model is the specification of a store that runs one call after the other. A model cannot predict
@@ -235,10 +237,11 @@ func (m *model) branch(s *state, c *call) (list []operation, succeeded bool, ref
 
 // hasOverdueKey reports whether one of the keys still exists although a call that began at the
 // given time must not find that key. A key that has expired at its deadline shows that this
-// deadline has passed for the other keys, too.
+// deadline has passed for the other keys, too. So does a key that was written by a later call.
 func (m *model) hasOverdueKey(s *state, keys keySet, began instant) bool {
 	now, firstDeadline := began, never
 	for key := range keys.all {
+		now = max(now, s[key].changedAfter)
 		switch v := m.current(s, key); {
 		case v.kind == wire.EventExpired:
 			now = max(now, m.versions[key][s[key].version-1].deadline)

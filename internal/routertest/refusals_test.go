@@ -46,7 +46,7 @@ func (r *run) checkFailure(c call, failure *client.Error) {
 
 func (r *run) explains(c call, failure *client.Error) bool {
 	// The client does not repeat a batch that has two operations on one key.
-	mayFail := !c.Retries || c.Kind == batchCall || c.Timeout != 0
+	mayFail := !c.Retries || c.Kind == batchCall || c.Kind == numberedBatchCall || c.Timeout != 0
 	if failure.Code == wire.CodeUnknownOutcome && failure.Problem != nil {
 		// These refusals may not be recorded, so they prove nothing about an attempt that was lost.
 		unrecorded := []wire.Code{wire.CodeNotANumber, wire.CodeNumberRange, wire.CodeValueTooLarge}
@@ -55,6 +55,8 @@ func (r *run) explains(c call, failure *client.Error) bool {
 	switch failure.Code {
 	case wire.CodeIdempotencyFull, wire.CodeTooManyWriters:
 		return r.Settings.IdempotencyBytes != 0
+	case wire.CodeWriteIDGap:
+		return c.Kind == numberedBatchCall
 	case wire.CodeTransactionConflict, wire.CodeLocked, wire.CodeSnapshotDisturbed:
 		return mayFail
 	case "", wire.CodeUnknownOutcome:

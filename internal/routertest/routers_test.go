@@ -50,16 +50,20 @@ func (c *coverage) check(t *testing.T) {
 	expected := map[int][]string{
 		1: {"operation", "single", "transaction", "replay", "snapshot listing", "watch event"},
 		40: {
-			"batch", "concurrent", "listing without the client", "split", "transfer", "outcome unknown",
+			"batch", "concurrent", "listing without the client", "split", "outcome unknown", "disturbed finish",
 		},
 		200: {
 			"largest value", "refusal value-too-large", "refusal overloaded", "refusal no-leader",
-			"refusal too-many-writers", "refusal idempotency-store-full",
+			"refusal too-many-writers", "refusal idempotency-store-full", "numbered batch", "refusal write-id-gap",
+			"transfer", "disturbed prepare", "disturbed commit", "disturbed decide", "disturbed table",
+			"disturbed key-stream",
 		},
 		1000: {
 			"request timeout", "leader wait", "refusal watch-too-slow", "repetition after the lifetime",
 			"probe largest value", "probe largest batch", "probe largest transaction", "probe watch history",
-			"probe watch in pages",
+			"probe watch in pages", "disturbed resolve", "disturbed forget", "disturbed transact", "disturbed inspect",
+			"disturbed batch", "disturbed scan", "disturbed recheck", "disturbed hold-for-listing",
+			"disturbed delete-prefix", "disturbed watch",
 		},
 	}
 	for enough, names := range expected {

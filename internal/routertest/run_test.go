@@ -189,18 +189,23 @@ func (r *run) runBurst(b burst) {
 			}
 		})
 	}
+	callersDone := make(chan struct{})
+	go func() {
+		callers.Wait()
+		close(callersDone)
+	}()
 	if b.Probe != nil {
 		r.runProbe(*b.Probe)
 	} else if len(b.Faults) > 0 {
 		r.disturb(func() {
 			var faults sync.WaitGroup
 			for _, f := range b.Faults {
-				faults.Go(func() { r.inject(f) })
+				faults.Go(func() { r.inject(f, callersDone) })
 			}
 			faults.Wait()
 		})
 	}
-	callers.Wait()
+	<-callersDone
 	wait(b.Pause)
 	for _, rec := range r.records[firstRecord:] {
 		if rec.call.Repetition != nil {

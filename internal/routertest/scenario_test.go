@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxKeys     = 8
+	maxKeys     = 12
 	keyPrefix   = "k/"            // of all keys for which the callers compete
 	commonKey   = keyPrefix + "a" // is in every scenario, and is often a prefix of other keys
 	routerCount = 1
@@ -65,13 +65,14 @@ type burst struct {
 type callKind string
 
 const (
-	singleCall       callKind = "single"
-	concurrentCalls  callKind = "concurrent" // single calls of one client, which form auto-batches
-	batchCall        callKind = "batch"
-	transactionCall  callKind = "transaction"
-	listCall         callKind = "list"
-	countCall        callKind = "count"
-	deletePrefixCall callKind = "delete prefix"
+	singleCall        callKind = "single"
+	concurrentCalls   callKind = "concurrent" // single calls of one client, which form auto-batches
+	batchCall         callKind = "batch"
+	numberedBatchCall callKind = "numbered batch" // writes of one writer, with consecutive numbers
+	transactionCall   callKind = "transaction"
+	listCall          callKind = "list"
+	countCall         callKind = "count"
+	deletePrefixCall  callKind = "delete prefix"
 )
 
 // call is one call of the Go client.
@@ -180,10 +181,15 @@ type drawer struct {
 
 	// Each scenario has its own mix of calls, because some faults show only if the other kinds of
 	// calls are rare.
-	callKinds    []callKind
-	faultKinds   []faultKind
-	expiryChance float64
-	maxExpiry    time.Duration
+	callKinds            []callKind
+	faultKinds           []faultKind
+	expiryChance         float64
+	deadlineChance       float64 // that an expiry is a deadline
+	minExpiry, maxExpiry time.Duration
+	transactionKeys      int // how many keys a transaction has at most
+	retryChance          float64
+	compareChance        float64 // that a transaction has comparisons, and so may execute its branch "else"
+	routerChance         float64 // that a call goes to the standalone router, all of whose calls cross the network
 }
 
 func (d *drawer) chance(p float64) bool { return d.fraction.Draw(d.t, "chance") < p }
@@ -212,13 +218,17 @@ func drawScenario(t *rapid.T) scenario {
 	d.settings = d.drawSettings()
 	d.keys = d.drawKeys()
 	d.expiryChance, d.maxExpiry = oneOf(d, 0, 0.1, 0.5, 0.9), oneOf(d, 20*time.Millisecond, shortExpiry)
+	d.minExpiry, d.transactionKeys, d.retryChance = time.Millisecond, oneOf(d, 3, 6), 0.6
+	d.deadlineChance, d.compareChance, d.routerChance = oneOf(d, 0.3, 0.9), oneOf(d, 0.5, 0.9), oneOf(d, 0, 0.6)
 	d.callKinds = []callKind{singleCall, transactionCall, transactionCall}
 	d.callKinds = append(d.callKinds, several(8, func() callKind {
 		return oneOf(d, singleCall, singleCall, concurrentCalls, concurrentCalls, batchCall, batchCall,
-			transactionCall, transactionCall, listCall, listCall, listCall, countCall, deletePrefixCall)
+			numberedBatchCall, transactionCall, transactionCall, listCall, listCall, listCall, countCall,
+			deletePrefixCall)
 	})...)
 	d.faultKinds = append(several(4, func() faultKind {
-		return oneOf(d, split, transfer, snapshot, restart, restart, cut, cut, reset, reset, delay, limitRequests)
+		return oneOf(d, split, transfer, snapshot, restart, restart, cut, cut, reset, reset, delay, limitRequests,
+			disturbCalls)
 	}), split, split)
 	return scenario{
 		Settings:      d.settings,
@@ -232,7 +242,7 @@ func drawScenario(t *rapid.T) scenario {
 func (d *drawer) drawSettings() settings {
 	s := settings{
 		Nodes:          oneOf(d, 3, 3, 4),
-		Shards:         oneOf(d, 1, 2, 2, 3),
+		Shards:         oneOf(d, 1, 2, 3, 3, 4, 4),
 		SlotFunction:   oneOf(d, "last-byte", "hash"),
 		MaxValueBytes:  oneOf(d, d.size(32, 1024), wire.MaxValueBytes, wire.MaxValueBytes),
 		RequestTimeout: oneOf(d, d.duration(time.Second, 10*time.Second), 10*time.Second),
@@ -250,11 +260,11 @@ func (d *drawer) drawSettings() settings {
 // drawKeys draws keys that are prefixes of each other, and that have few different last bytes. So
 // some keys share a slot, which a split can divide.
 func (d *drawer) drawKeys() []string {
-	lastBytes := several(1+d.below(4), func() string {
+	lastBytes := several(oneOf(d, 1+d.below(4), 8, 8), func() string {
 		return oneOf(d, "a", "b", "c", "/", "0", "\x01", "\xfe", "\xff")
 	})
 	keys := []string{commonKey}
-	for range 3 + d.below(maxKeys-3) {
+	for range oneOf(d, 3+d.below(5), maxKeys-1, maxKeys-1) {
 		keys = append(keys, keyPrefix+oneOf(d, "", "a", "a/", "a/b", "b", "b/", "b/c/")+oneOf(d, lastBytes...))
 	}
 	slices.Sort(keys)
@@ -262,6 +272,12 @@ func (d *drawer) drawKeys() []string {
 }
 
 func (d *drawer) drawBurst() burst {
+	switch {
+	case d.chance(0.45):
+		return d.drawStepBurst()
+	case d.chance(0.2):
+		return d.drawSplitBurst()
+	}
 	pace := d.duration(100*time.Microsecond, oneOf(d, 3*time.Millisecond, 300*time.Millisecond))
 	calls := d.size(5, 20)
 	b := burst{Pause: d.duration(time.Millisecond, 2*time.Second)}
@@ -269,7 +285,7 @@ func (d *drawer) drawBurst() burst {
 		return several(calls, func() call { return d.drawCall(pace) })
 	})
 	switch {
-	case d.chance(0.08):
+	case d.chance(0.15):
 		b.Probe = d.drawProbe()
 	case d.chance(0.85):
 		b.Faults = d.drawFaults()
@@ -286,8 +302,11 @@ func (d *drawer) drawBurst() burst {
 }
 
 func (d *drawer) drawCall(pace time.Duration) call {
-	c := call{Kind: oneOf(d, d.callKinds...), Server: d.server(), Retries: d.chance(0.6)}
+	c := call{Kind: oneOf(d, d.callKinds...), Server: d.server(), Retries: d.chance(d.retryChance)}
 	c.Delay = d.duration(10*time.Microsecond, pace)
+	if d.chance(d.routerChance) {
+		c.Server = d.settings.Nodes
+	}
 	if d.chance(0.04) {
 		c.Timeout = d.duration(200*time.Microsecond, time.Second)
 	}
@@ -296,6 +315,8 @@ func (d *drawer) drawCall(pace time.Duration) call {
 		c.Operations = []operation{d.drawOperation()}
 	case concurrentCalls, batchCall:
 		c.Operations = several(d.size(2, 12), d.drawOperation)
+	case numberedBatchCall:
+		c.Operations = several(d.size(2, 8), d.drawWrite)
 	case transactionCall:
 		d.drawTransaction(&c)
 	case listCall, countCall:
@@ -337,39 +358,55 @@ func (d *drawer) drawOperation() operation {
 		o.By, o.IsBounded = oneOf[int64](d, -2, -1, 1, 2, 3), d.chance(0.2)
 	}
 	if o.Kind != remove && d.chance(d.expiryChance) {
-		o.Expiry, o.IsDeadline = longExpiry, d.chance(0.5)
+		o.Expiry, o.IsDeadline = longExpiry, d.chance(d.deadlineChance)
 		if d.chance(0.8) {
-			o.Expiry = d.duration(time.Millisecond, d.maxExpiry).Truncate(time.Millisecond)
+			o.Expiry = d.duration(d.minExpiry, d.maxExpiry).Truncate(time.Millisecond)
 		}
 	}
 	return o
 }
 
+func (d *drawer) drawWrite() operation {
+	o := d.drawOperation()
+	if o.Kind == get {
+		o.Kind, o.ValueKind = put, numberValue
+	}
+	return o
+}
+
+// drawTransaction draws a transaction whose comparisons and branches share a few keys, so that two
+// transactions often hold their locks side by side.
 func (d *drawer) drawTransaction(c *call) {
-	onlyReads := d.chance(0.25)
-	branch := func(count int) (list []operation) {
-		for _, o := range several(count, d.drawOperation) {
-			o.Condition = ""
+	keys := several(oneOf(d, 1+d.below(d.transactionKeys), d.transactionKeys), func() int {
+		return d.below(len(d.keys))
+	})
+	onlyReads := d.chance(0.2)
+	branch := func(keys []int) (list []operation) {
+		for _, key := range keys {
+			o := d.drawOperation()
+			o.Key, o.Condition = key, ""
 			if onlyReads {
-				o = operation{Kind: get, Key: o.Key}
+				o = operation{Kind: get, Key: key}
 			}
-			if !slices.ContainsFunc(list, func(other operation) bool { return other.Key == o.Key }) {
+			if !slices.ContainsFunc(list, func(other operation) bool { return other.Key == key }) {
 				list = append(list, o)
 			}
 		}
 		return list
 	}
-	c.Operations = branch(1 + d.below(5))
-	c.Compare = several(d.below(3), func() comparison {
+	if !d.chance(d.compareChance) {
+		c.Operations = branch(keys)
+		return
+	}
+	c.Operations = branch(keys[:oneOf(d, len(keys), 1+d.below(len(keys)))])
+	c.Else = branch(keys[oneOf(d, 0, 0, d.below(len(keys)+1)):])
+	c.Compare = several(1+d.below(2), func() comparison {
 		return comparison{
-			Key:      d.below(len(d.keys)),
+			Key:      oneOf(d, keys...),
 			Relation: oneOf(d, isAbsent, isPresent, hasRevision, hasValue, isGreater, isLess),
 			Offset:   oneOf[int64](d, -1, 0, 1),
 		}
 	})
-	if len(c.Compare) > 0 {
-		c.Else = branch(d.below(4))
-	}
 }
 
 func (d *drawer) drawPrefix() string {

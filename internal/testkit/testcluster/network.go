@@ -84,10 +84,11 @@ func (m *machine) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	opened := link{conn, m.Host, to, &c.Links}
 	c.Links.all = append(c.Links.all, opened)
+	conn = opened
 	if c.options.Shaper != nil {
-		return c.options.Shaper.Shape(opened, m.Host, to), nil
+		conn = c.options.Shaper.Shape(opened, m.Host, to)
 	}
-	return opened, nil
+	return &callConn{Conn: conn, links: &c.Links, closed: make(chan struct{})}, nil
 }
 
 // Links are the connections between the hosts of a cluster in memory. They are safe for concurrent
@@ -98,6 +99,8 @@ type Links struct {
 	all      []link
 	slow     atomic.Value // host
 	hanging  atomic.Value // host
+
+	callFaults atomic.Pointer[callFaults]
 }
 
 // CutOff separates these hosts from all others, and ends an earlier cut. Clients reach all hosts.
