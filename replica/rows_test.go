@@ -2,6 +2,7 @@ package replica
 
 import (
 	"reflect"
+	"sync"
 	"testing"
 	"time"
 
@@ -36,6 +37,9 @@ func TestRecheckReportsWhatHappenedSinceTheScan(t *testing.T) {
 		"lock of a listed key": {[]store.Command{lock(listed)}, kv.Rechecked{Written: true, Locking: ids}},
 		"commit": {
 			[]store.Command{lock(other), decide(store.ExecuteThen)}, kv.Rechecked{Written: true, Committed: ids},
+		},
+		"commit of the branch else": {
+			[]store.Command{lock(other), decide(store.ExecuteElse)}, kv.Rechecked{Written: true, Committed: ids},
 		},
 		"abort": {[]store.Command{lock(other), decide(store.Abort)}, kv.Rechecked{Written: true}},
 	} {
@@ -101,6 +105,30 @@ func TestRecheckWithoutAHoldWaitsForLocks(t *testing.T) {
 		got, err := r.Recheck(t.Context(), kv.Recheck{Keys: keys, Since: header})
 		if !reflect.DeepEqual(got, kv.Rechecked{Written: true}) || r.controller.View().HasLocks() {
 			t.Errorf("%+v (%v); the lock is still there: %t", got, err, r.controller.View().HasLocks())
+		}
+	})
+}
+
+// Any of the transactions may have been acknowledged already, whichever unlocks its key first.
+func TestScanWaitsForAllLocksThatItFinds(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r := leadingReplica(t)
+		var unlocking sync.WaitGroup
+		defer unlocking.Wait()
+		for key, tenths := range map[string]time.Duration{"a": 1, "b": 3, "c": 2} {
+			unlock := lockKey(t, r, []byte(key))
+			unlocking.Go(func() {
+				time.Sleep(tenths * time.Second / 10)
+				unlock()
+			})
+		}
+		rows, _, err := r.Scan(t.Context(), kv.ShardScan{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer rows.Close()
+		if locks := r.controller.View().Locks(); len(locks) > 0 {
+			t.Errorf("the scan has not waited for %d locks", len(locks))
 		}
 	})
 }

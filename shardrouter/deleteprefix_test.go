@@ -26,6 +26,7 @@ func (s *splittingReplica) Propose(_ context.Context, c store.Command, _ kv.Lock
 	return kv.Applied{Result: store.Result{Count: 1}}, nil
 }
 
+// The first of two shards splits. The success of the second shard must not hide the refusal.
 func TestPrefixDeletionFollowsASplit(t *testing.T) {
 	withStubs(t, func(t *testing.T, c *stubCluster) {
 		install := func(shards uint32) {
@@ -35,18 +36,22 @@ func TestPrefixDeletionFollowsASplit(t *testing.T) {
 				Shards:       map[wire.Shard][]wire.Member{},
 			}
 			for slot := range wire.Shard(store.SlotCount) {
-				table.Slots = append(table.Slots, slot%wire.Shard(shards))
-				table.Shards[slot%wire.Shard(shards)] = membersAt("n1")
+				shard := slot % 2
+				if shards == 3 && slot%4 == 2 {
+					shard = 2
+				}
+				table.Slots = append(table.Slots, shard)
+				table.Shards[shard] = membersAt("n1")
 			}
 			c.dir.Install(table)
 			c.leaders.Learn(wire.Shard(shards-1), "n1")
 		}
-		install(1)
+		install(2)
 		c.elect(c.n1)
-		replica := &splittingReplica{split: func() { install(2) }, left: store.AllBuckets()}
+		replica := &splittingReplica{split: func() { install(3) }, left: store.AllBuckets()}
 		c.n1.data = replica
-		if deleted, err := c.DeletePrefix(t.Context(), []byte("a")); deleted != 2 || err != nil || replica.left != "" {
-			t.Errorf("%d keys deleted (%v), want one in each half; places left out: %v", deleted, err, replica.left)
+		if deleted, err := c.DeletePrefix(t.Context(), []byte("a")); deleted != 3 || err != nil || replica.left != "" {
+			t.Errorf("%d keys deleted (%v), want one in each shard; places left out: %v", deleted, err, replica.left)
 		}
 	})
 }

@@ -78,6 +78,18 @@ func TestCommitCountsTheComparisonsOfAllShards(t *testing.T) {
 	}
 }
 
+func TestCommitCarriesTheFirstDeadlineOfAllShards(t *testing.T) {
+	for _, deadlines := range [][2]uint64{{5, 9}, {9, 5}, {5, 0}, {0, 5}} {
+		others := []*participant{{}, {}}
+		for i, p := range others {
+			p.applied.Result.Transaction = &store.TransactionResult{FirstDeadline: deadlines[i]}
+		}
+		if commit, _ := commitOf(new(participant), others, 1); commit.FirstDeadlineElsewhere != 5 {
+			t.Errorf("two other shards have the deadlines %v: got %d, want 5", deadlines, commit.FirstDeadlineElsewhere)
+		}
+	}
+}
+
 func TestCommitCountsTheReadsOfAllShards(t *testing.T) {
 	run(t, "one byte too many", func(t *testing.T, c *cluster) {
 		c.learnDeadlines()
