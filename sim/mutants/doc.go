@@ -7,7 +7,7 @@
 //
 // The patches in wild/ remove protection against known bugs of hashicorp/raft. The patches in
 // harmless/ break nothing: a tool that reports a bug in them is wrong. The patches in blind/ were
-// written without knowledge of the simulator.
+// written without knowledge of the simulator and the tests.
 //
 // Start reading at Read.
 package mutants

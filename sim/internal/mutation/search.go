@@ -114,7 +114,8 @@ func groupsOf(mutants []*candidate, in input) (groups []group) {
 
 // search tries the inputs in their order, until each mutant is killed or has used its budget. It
 // calls done with each mutant as soon as one of these is the case, and last with the mutants that
-// are left when there are no more inputs.
+// are left when there are no more inputs. Only for killed mutants is done called from several
+// goroutines.
 func (l Limits) search(j *journal, alive []*candidate, done func(*candidate)) error {
 	var prefetching sync.WaitGroup
 	defer prefetching.Wait()
@@ -125,15 +126,15 @@ func (l Limits) search(j *journal, alive []*candidate, done func(*candidate)) er
 		if in.isSeed() && in.Seed < l.To { // a core may be idle while the last group of this input runs
 			prefetching.Go(func() { _, _ = j.get(trial{input: input{Seed: in.Seed + 1}}) })
 		}
-		if err := tryInput(j, in, alive); err != nil {
+		if err := tryInput(j, in, alive, done); err != nil {
 			return err
 		}
 		alive = slices.DeleteFunc(alive, func(c *candidate) bool {
-			hasEnded := c.IsKilledByRandomInput() || c.spent >= c.budget
-			if hasEnded {
+			hasSurvived := !c.IsKilledByRandomInput() && c.spent >= c.budget
+			if hasSurvived {
 				done(c)
 			}
-			return hasEnded
+			return hasSurvived || c.IsKilledByRandomInput()
 		})
 	}
 	for _, c := range alive {
@@ -142,8 +143,9 @@ func (l Limits) search(j *journal, alive []*candidate, done func(*candidate)) er
 	return nil
 }
 
-// tryInput runs an input with all mutants that it can kill, and updates their results.
-func tryInput(j *journal, in input, alive []*candidate) error {
+// tryInput runs an input with all mutants that it can kill, and updates their results. It calls
+// killed with each mutant that the input kills.
+func tryInput(j *journal, in input, alive []*candidate, killed func(*candidate)) error {
 	baseline, err := j.get(trial{input: in})
 	if err != nil {
 		return err
@@ -161,24 +163,26 @@ func tryInput(j *journal, in input, alive []*candidate) error {
 			c.Unreached++
 		}
 	}
-	return inParallel(groupsOf(reached, in), func(g group) error { return g.try(j, in) })
+	return inParallel(groupsOf(reached, in), func(g group) error { return g.try(j, in, killed) })
 }
 
 // try runs the input with the group. Unless the run passes, it tries both halves of the group,
 // because either half may contain a mutant that the input kills.
-func (g group) try(j *journal, in input) error {
+func (g group) try(j *journal, in input, killed func(*candidate)) error {
 	r, err := j.get(g.trial(in))
 	if err != nil {
 		return err
 	}
 	if len(g) > 1 && r.Verdict != sim.Good {
-		return inParallel([]group{g[:len(g)/2], g[len(g)/2:]}, func(half group) error { return half.try(j, in) })
+		halves := []group{g[:len(g)/2], g[len(g)/2:]}
+		return inParallel(halves, func(half group) error { return half.try(j, in, killed) })
 	}
 	for _, c := range g {
 		c.Tried++
 		switch r.Verdict {
 		case sim.Failed:
 			c.Seed, c.RandomTest, c.Oracle = in.Seed, in.RandomTest, r.Oracle
+			killed(c)
 		case sim.Undecided:
 			c.Undecided++
 		}

@@ -61,7 +61,12 @@ func (w *world) search(t *testing.T, file string, budget time.Duration) map[stri
 	}
 	found := map[string]results.Mutant{}
 	limits := Limits{From: 1, To: 100, RandomTests: []string{"TestRandom"}}
-	if err := limits.search(j, candidates, func(c *candidate) { found[c.Name] = c.Mutant }); err != nil {
+	err = limits.search(j, candidates, func(c *candidate) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		found[c.Name] = c.Mutant
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return found
