@@ -76,6 +76,31 @@ func (c *Corrupt) Error() string { return c.File + ": " + c.Detail }
 // everything that was read before the error. A damaged snapshot is not an error: it is in Snapshots
 // with Good set to false.
 func Read(files map[string][]byte, journal []byte) (Image, error) {
+	return new(Reader).Read(files, journal)
+}
+
+// Reader reads the directory of one replica again and again. It decodes raft.db only if that file
+// has changed, which is rare because new entries go to the journal. The zero value is ready to use.
+type Reader struct {
+	file    []byte // a copy of the raft.db that was decoded last
+	decoded Image  // the content of file
+	err     error  // the error from decoding file
+}
+
+// readLog adds the content of raft.db to the image.
+func (r *Reader) readLog(image *Image, file []byte) error {
+	if !bytes.Equal(file, r.file) {
+		r.file, r.decoded = append(r.file[:0], file...), Image{}
+		r.err = r.decoded.readLog(file)
+	}
+	image.Term, image.VoteTerm, image.Vote = r.decoded.Term, r.decoded.VoteTerm, r.decoded.Vote
+	image.Entries = slices.Clone(r.decoded.Entries)
+	image.Problems = append(image.Problems, r.decoded.Problems...)
+	return r.err
+}
+
+// Read is like the function Read.
+func (r *Reader) Read(files map[string][]byte, journal []byte) (Image, error) {
 	var image Image
 	if err := image.readIdentity(files[identityName]); err != nil {
 		return image, err
@@ -85,7 +110,7 @@ func Read(files map[string][]byte, journal []byte) (Image, error) {
 	if len(log) == 0 {
 		return image, nil
 	}
-	if err := image.readLog(log); err != nil {
+	if err := r.readLog(&image, log); err != nil {
 		return image, &Corrupt{logName, err.Error()}
 	}
 	if image.Identity != nil && image.Identity.Journal != 0 {

@@ -127,7 +127,8 @@ func (cl *Cluster) newNode(name string) *Node {
 		scheme = "https"
 	}
 	n := &Node{Name: name, Endpoint: fmt.Sprintf("%s://%s:%d", scheme, name, APIPort), Host: cl.Network.AddHost(name),
-		Disk: disk.New(), Clock: vm.NewClock(), rate: 1, Leads: map[int]bool{}}
+		Disk: disk.New(), Clock: vm.NewClock(), rate: 1, Leads: map[int]bool{},
+		diskReaders: map[int]*nodedisk.Reader{}}
 	n.Disk.Watch = func(c disk.Call) disk.Verdict { return cl.Rules.diskCall(n, c) }
 	cl.Journal.recordDown(n, "is not switched on yet")
 	return n

@@ -61,6 +61,8 @@ type Node struct {
 	MayBeRemoved   bool   // an administrator has begun to remove it from the cluster
 	BeyondRaft     bool   // its disk has damage that Raft does not tolerate
 
+	diskReaders map[int]*nodedisk.Reader // by shard
+
 	JoinsOnlyItself bool // its --join names no other node
 }
 

@@ -120,8 +120,11 @@ func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duratio
 // Image reads the part of the replica's directory that would survive a power loss now.
 func (r Replica) Image() (nodedisk.Image, error) {
 	files := r.Node.Disk.Durable()
-	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(wire.Shard(r.Shard))),
-		files[JournalPath])
+	if r.Node.diskReaders[r.Shard] == nil {
+		r.Node.diskReaders[r.Shard] = new(nodedisk.Reader)
+	}
+	directory := nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(wire.Shard(r.Shard)))
+	return r.Node.diskReaders[r.Shard].Read(directory, files[JournalPath])
 }
 
 // firstVoters returns, for each shard of a new cluster, the names of the nodes that hold its

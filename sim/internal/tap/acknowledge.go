@@ -43,14 +43,9 @@ func (s *shard) checkSuccess(q *request, a *reply) bool {
 	return true
 }
 
-// checkDisk compares the follower's disk with its reply. It always does so if entries were sent
-// again or replaced, because bugs are most likely there. Otherwise it checks only a sample of the
-// replies.
+// checkDisk compares the follower's disk with its reply. If entries were replaced, it also checks
+// that the old entries are gone.
 func (s *shard) checkDisk(q *request, t *termState, o overlap) {
-	if o == noOverlap {
-		s.compareDisk(q.to)
-		return
-	}
 	if image := s.compareDisk(q.to); image != nil && o == conflicting {
 		s.auditSuffix(q, t, image)
 	}
