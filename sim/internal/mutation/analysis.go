@@ -127,6 +127,9 @@ func (a *Analysis) Try(list []mutants.Mutant, earlier map[string]results.Mutant,
 			isSeparate: a.separate[m.Name] != nil,
 			budget:     a.config.Budget,
 		}
+		if c.earlier.Flags != a.config.Flags { // with other flags, a seed has other faults
+			c.earlier = results.Mutant{}
+		}
 		if m.KilledBy == "" && c.earlier.IsKilledByRandomInput() {
 			c.budget *= patience
 		}

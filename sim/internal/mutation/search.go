@@ -51,25 +51,24 @@ type candidate struct {
 	spent, budget  time.Duration  // CPU time of the baselines
 }
 
-// Chances that an input kills a mutant, if the mutant's history says no more.
+// Chances that an input kills a mutant.
 const (
-	chanceIfUnknown  = 1.0 / 4
+	chanceIfUnknown = 1.0 / 4
+	// chanceIfKilled is for a mutant that was killed before, but no longer by the same input.
+	chanceIfKilled   = 1.0 / 12
 	chanceIfSurvived = 1.0 / 64
 )
 
-// chance estimates how likely it is that the input kills the mutant. Each input that the mutant has
-// survived lowers the estimate.
-func (c *candidate) chance(in input) float64 {
-	expectedRuns := 1 / chanceIfSurvived
-	switch status := c.earlier.Status(); {
-	case status == results.NotRun:
-		expectedRuns = 1 / chanceIfUnknown
-	case status == results.Killed && in.isSeed():
-		expectedRuns = float64(max(1, c.earlier.Tried))
-	case status == results.KilledByRandomTest && in.RandomTest == c.earlier.RandomTest:
-		expectedRuns = 1
+// chance estimates how likely it is that the next input kills the mutant. Each input that the
+// mutant has survived lowers the estimate.
+func (c *candidate) chance() float64 {
+	first := chanceIfSurvived
+	if c.earlier.IsKilledByRandomInput() {
+		first = chanceIfKilled
+	} else if c.earlier.Status() == results.NotRun {
+		first = chanceIfUnknown
 	}
-	return 1 / (expectedRuns + float64(c.Tried))
+	return 1 / (1/first + float64(c.Tried))
 }
 
 // group is a set of mutants that are active in the same run.
@@ -87,11 +86,11 @@ func (g group) trial(in input) trial {
 // runs, so larger groups would save nothing.
 const groupChance = 0.5
 
-// accepts reports whether the mutant c may join the group for a run of the input.
-func (g group) accepts(c *candidate, in input) bool {
-	chance := c.chance(in)
+// accepts reports whether the mutant c may join the group.
+func (g group) accepts(c *candidate) bool {
+	chance := c.chance()
 	for _, member := range g {
-		chance += member.chance(in)
+		chance += member.chance()
 		if member.isSeparate ||
 			slices.ContainsFunc(c.functions, func(f string) bool { return slices.Contains(member.functions, f) }) {
 			return false
@@ -101,9 +100,9 @@ func (g group) accepts(c *candidate, in input) bool {
 }
 
 // groupsOf puts each mutant into the first group that accepts it.
-func groupsOf(mutants []*candidate, in input) (groups []group) {
+func groupsOf(mutants []*candidate) (groups []group) {
 	for _, c := range mutants {
-		if i := slices.IndexFunc(groups, func(g group) bool { return g.accepts(c, in) }); i >= 0 {
+		if i := slices.IndexFunc(groups, func(g group) bool { return g.accepts(c) }); i >= 0 {
 			groups[i] = append(groups[i], c)
 		} else {
 			groups = append(groups, group{c})
@@ -117,6 +116,10 @@ func groupsOf(mutants []*candidate, in input) (groups []group) {
 // are left when there are no more inputs. Only for killed mutants is done called from several
 // goroutines.
 func (l Limits) search(j *journal, alive []*candidate, done func(*candidate)) error {
+	if err := inParallel(alive, func(c *candidate) error { return l.repeatKill(j, c, done) }); err != nil {
+		return err
+	}
+	alive = slices.DeleteFunc(alive, (*candidate).IsKilledByRandomInput)
 	var prefetching sync.WaitGroup
 	defer prefetching.Wait()
 	for in := range l.inputs() {
@@ -143,6 +146,27 @@ func (l Limits) search(j *journal, alive []*candidate, done func(*candidate)) er
 	return nil
 }
 
+// repeatKill runs the mutant alone with the input that has killed it before. After a change of the
+// code that input gives a different run, but it still has the same features and faults, so it
+// usually kills the mutant again. The result then keeps the earlier numbers of runs, because they
+// say how hard the mutant is to find.
+func (l Limits) repeatKill(j *journal, c *candidate, killed func(*candidate)) error {
+	in := input{Seed: c.earlier.Seed, RandomTest: c.earlier.RandomTest}
+	if !c.earlier.IsKilledByRandomInput() || in.Seed < l.From || in.Seed > l.To {
+		return nil
+	}
+	baseline, err := j.get(trial{input: in})
+	if err != nil || baseline.Verdict != sim.Good {
+		return err
+	}
+	r, err := j.get(trial{in, c.Name})
+	if err == nil && r.Verdict == sim.Failed {
+		c.Mutant, c.Oracle = c.earlier, r.Oracle
+		killed(c)
+	}
+	return err
+}
+
 // tryInput runs an input with all mutants that it can kill, and updates their results. It calls
 // killed with each mutant that the input kills.
 func tryInput(j *journal, in input, alive []*candidate, killed func(*candidate)) error {
@@ -163,7 +187,7 @@ func tryInput(j *journal, in input, alive []*candidate, killed func(*candidate))
 			c.Unreached++
 		}
 	}
-	return inParallel(groupsOf(reached, in), func(g group) error { return g.try(j, in, killed) })
+	return inParallel(groupsOf(reached), func(g group) error { return g.try(j, in, killed) })
 }
 
 // try runs the input with the group. Unless the run passes, it tries both halves of the group,

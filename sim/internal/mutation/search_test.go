@@ -109,6 +109,30 @@ func TestGroupsFindEachKillWithFewRuns(t *testing.T) {
 	}
 }
 
+func TestEarlierKillIsRepeatedFirst(t *testing.T) {
+	w := &world{mutants: []string{"same", "moved"}, kills: map[string]input{"same": {Seed: 40}, "moved": {Seed: 1}}}
+	j, _ := openJournal(filepath.Join(t.TempDir(), "journal"), w.execute)
+	var candidates []*candidate
+	for _, name := range w.mutants {
+		candidates = append(candidates, &candidate{
+			Mutant:  results.Mutant{Name: name},
+			earlier: results.Mutant{Name: name, Seed: 40, Oracle: "model", Tried: 30},
+			budget:  time.Second,
+		})
+	}
+	if err := (Limits{From: 1, To: 100}).search(j, slices.Clone(candidates), func(*candidate) {}); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []results.Mutant{
+		{Name: "same", Seed: 40, Oracle: "exit", Tried: 30},
+		{Name: "moved", Seed: 1, Oracle: "exit", Tried: 1, HuntCPU: 1},
+	} {
+		if got := candidates[i].Mutant; got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
 func TestSearchResumesWithAGreaterBudget(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "journal")
 	w := &world{mutants: []string{"bug"}, kills: map[string]input{"bug": {Seed: 3}}}
