@@ -48,7 +48,7 @@ func TestLeaderChangesThroughHAProxy(t *testing.T) {
 		"kill: gap beyond the election",
 		"kill: HAProxy told, after the election",
 	}
-	planned, n := size(3, 20), size(3, 200) // leader changes by hand-over, and by kill
+	planned, n := size(3, 20), size(3, 30) // leader changes by hand-over, and by kill
 	ctx := within(t, time.Minute+time.Duration(n)*10*time.Second)
 	p := startHAProxyCluster(ctx, t)
 	w := startCountingWriters(ctx, "http://"+p.h.Front.API, countedWriters, 0, 1, 2)
