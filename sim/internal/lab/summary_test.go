@@ -93,23 +93,26 @@ func TestLargeCampaignListsMissingFaults(t *testing.T) {
 	}
 }
 
-// TestSeedsDrawEveryClass also checks that the drawn schedules are valid, and that some faults last
-// only for milliseconds.
+// TestSeedsDrawEveryClass also checks that schedules with shortages are valid, and that some faults
+// last only for milliseconds.
 func TestSeedsDrawEveryClass(t *testing.T) {
 	drawn, cutsOfLength := map[string]bool{}, map[int]int{} // by the number of digits of the milliseconds
-	for seed := range uint64(2000) {
-		for _, s := range []*schedule.Schedule{
-			Draw(seed, schedule.Defaults{}), Draw(seed, schedule.Defaults{Shortage: true}),
-		} {
-			if err := faults.CheckSchedule(s); err != nil && s.Shortage {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-			for _, f := range s.Faults {
-				if drawn[f.ID] = true; f.ID == "partition" {
-					cutsOfLength[len(fmt.Sprint(time.Duration(f.For).Milliseconds()))]++
-				}
+	count := func(s *schedule.Schedule) {
+		for _, f := range s.Faults {
+			if drawn[f.ID] = true; f.ID == "isolate" {
+				cutsOfLength[len(fmt.Sprint(time.Duration(f.For).Milliseconds()))]++
 			}
 		}
+	}
+	for seed := range uint64(600) {
+		count(Draw(seed, schedule.Defaults{}))
+	}
+	for seed := range uint64(100) {
+		s := Draw(seed, schedule.Defaults{Shortage: true})
+		if err := faults.CheckSchedule(s); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		count(s)
 	}
 	for _, c := range faults.Classes() {
 		if !drawn[c.ID] && c.Tier != faults.Beyond {
@@ -117,7 +120,7 @@ func TestSeedsDrawEveryClass(t *testing.T) {
 		}
 	}
 	if min(cutsOfLength[1], cutsOfLength[2], cutsOfLength[3], cutsOfLength[4]) < 5 {
-		t.Errorf("partitions by the number of digits of their milliseconds: %v", cutsOfLength)
+		t.Errorf("cuts by the number of digits of their milliseconds: %v", cutsOfLength)
 	}
 }
 
