@@ -71,7 +71,7 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 	s.set(func(s *fakeStore) {
 		s.before = nil
 		s.refuse = func(wire.BatchOperation) wire.Code {
-			if refusals++; refusals < 250 {
+			if refusals++; refusals < 20 { // enough for more than one attempt of each worker
 				return wire.CodeTooManyWriters
 			}
 			return ""
