@@ -44,7 +44,7 @@ check: ## before a commit: gofmt, vet, golangci-lint, go test ./...
 	.ci/run format vet lint
 	$(GO) test ./...
 
-nightly: ## the long forms of all tests (2 hours; root)
+nightly: ## the long forms of all tests (hours; root)
 	.ci/nightly
 
 sim: ## one simulated run; SEED=42
@@ -67,7 +67,7 @@ test-sim-wasmtime: # all tests of the package sim; Wasmtime runs their clusters 
 campaign: kvsim ## run and record 200 new seeds; SEEDS=+1000
 	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
-mutants: kvsim ## check and record that mutants are killed (45 minutes); ONLY=name
+mutants: kvsim ## check and record that mutants are killed (an hour or more); ONLY=name
 	bin/kvsim mutants --only "$(ONLY)" --budget $(BUDGET) --record
 
 random: ## the random tests of a shard, the routers and the client; TIME=5m for each
