@@ -232,12 +232,15 @@ func (s *randomShard) crash(n *shardNode, losesPower bool, r *rand.Rand) (err er
 	}
 	old.gate.fail(syscall.EIO)
 	old.gate.release()
+	// The next process needs the address at once. This must precede shutDown, which also closes the
+	// listener.
+	err = errors.Join(err, p.listener.Close())
 	s.tasks.Go(func() {
 		if err := errors.Join(p.shutDown(), os.RemoveAll(old.directory)); err != nil {
 			s.violations.report("%v", err)
 		}
 	})
-	return errors.Join(err, p.listener.Close())
+	return err
 }
 
 // shutDown closes all parts of a process. It returns an error only if they do not end, because
