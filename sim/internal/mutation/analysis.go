@@ -267,10 +267,14 @@ func (a *Analysis) keepFiles(ctx context.Context, task lab.Task) {
 // testTimeout returns the time after which a test counts as failed, because a mutant has made it
 // hang. The limit is real time, so it leaves room for a busy machine.
 func (a *Analysis) testTimeout(t trial) time.Duration {
-	if t.Mutants == "" {
+	baseline := a.journal.peek(trial{input: t.input})
+	switch {
+	case t.Mutants == "":
 		return 10 * time.Minute
+	case t.RandomTest != "": // random tests run in virtual time, so they never wait
+		return 15*time.Second + slowdown*baseline.CPU
 	}
-	return 90*time.Second + slowdown*a.journal.peek(trial{input: t.input}).CPU
+	return 90*time.Second + slowdown*baseline.CPU
 }
 
 // confirmFailure repeats a failed test once, because a test in real time can fail by chance.
