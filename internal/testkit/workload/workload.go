@@ -156,17 +156,16 @@ func Run(ctx context.Context, c Config, r Recorder) error {
 		if err != nil {
 			return err
 		}
+		// Close the clients only when all workers have ended, because workers may share them.
+		defer w.client.Close()
+		defer w.plainClient.Close()
 		if c.Shared && !w.isBound {
 			first = cmp.Or(first, w)
 			w.client, w.plainClient = first.client, first.plainClient
 		}
 		w.backups = newBackupTurns(c, w.number, restored)
 		w.budget, w.pace = budget, pace
-		running.Go(func() {
-			defer w.client.Close()
-			defer w.plainClient.Close()
-			w.run(ctx)
-		})
+		running.Go(func() { w.run(ctx) })
 	}
 	running.Wait()
 	return nil
