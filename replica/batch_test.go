@@ -31,6 +31,21 @@ func lockKey(t *testing.T, r *Replica, key []byte) (unlock func()) {
 	}
 }
 
+// after calls f after the delay. The test must call stop before it returns. stop cancels the call,
+// or waits for its end, because the end of the test would make a write of f fail.
+func after(delay time.Duration, f func()) (stop func()) {
+	ended := make(chan struct{})
+	timer := time.AfterFunc(delay, func() {
+		defer close(ended)
+		f()
+	})
+	return func() {
+		if !timer.Stop() {
+			<-ended
+		}
+	}
+}
+
 // There is no space for a new writer, so both numbered writes of a batch seem to change
 // nothing. The first write is refused. Space becomes free before the second write has its turn. If
 // the second write were executed, the client would repeat the first write, get

@@ -21,7 +21,7 @@ func TestWriteWaitsForALockUntilItsContextEnds(t *testing.T) {
 		if _, err := r.Execute(ctx, put); err == nil || wire.AsError(err).Code != wire.CodeLocked {
 			t.Errorf("the key stays locked, and the write ends with %v", err)
 		}
-		time.AfterFunc(2*lockTimeout, unlock)
+		defer after(2*lockTimeout, unlock)()
 		if reply, err := r.Execute(t.Context(), put); err != nil || reply.Status != kv.Created {
 			t.Errorf("the key becomes free, and the write ends with %+v, %v", reply, err)
 		}
@@ -40,8 +40,7 @@ func TestPrepareWaitsForALockAsItsPolicySays(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			r, key := leadingReplica(t), []byte("k")
-			timer := time.AfterFunc(test.heldFor, lockKey(t, r, key))
-			defer timer.Stop()
+			defer after(test.heldFor, lockKey(t, r, key))()
 			prepare := store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &store.Transaction{
 				ID:   store.TransactionID{1},
 				Keys: [][]byte{key},

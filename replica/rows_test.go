@@ -101,7 +101,7 @@ func TestRecheckWithoutAHoldWaitsForLocks(t *testing.T) {
 		}
 		defer rows.Close()
 		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: []byte("other")})
-		time.AfterFunc(time.Second, lockKey(t, r, keys.Prefix))
+		defer after(time.Second, lockKey(t, r, keys.Prefix))()
 		got, err := r.Recheck(t.Context(), kv.Recheck{Keys: keys, Since: header})
 		if !reflect.DeepEqual(got, kv.Rechecked{Written: true}) || r.controller.View().HasLocks() {
 			t.Errorf("%+v (%v); the lock is still there: %t", got, err, r.controller.View().HasLocks())
@@ -156,10 +156,10 @@ func TestInspectReportsChangesAndLaterLocks(t *testing.T) {
 		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: a})
 		mustPropose(t, r, store.Command{Kind: store.CommandDelete, Key: a})
 		unlockA := lockKey(t, r, a)
-		time.AfterFunc(time.Second, func() {
+		defer after(time.Second, func() {
 			lockKey(t, r, b)
 			unlockA()
-		})
+		})()
 		if found := inspect(&first.Revision); !found.Changed || !found.Locked {
 			t.Errorf("a key was stored and deleted, and the other key was locked during the call: %+v", found)
 		}
