@@ -26,8 +26,8 @@ func shortageOracles() []Oracle {
 	return []Oracle{
 		{
 			resourceLimits,
-			"with shortages: no node exceeds its limits for data, safe retries, requests, queued writes and " +
-				"connections, and its process uses no more memory than these limits explain. Within 65 s after data " +
+			"with shortages: no node exceeds its limits for data, safe retries, requests and connections, " +
+				"and its process uses no more memory than these limits explain. Within 65 s after data " +
 				"is deleted, the snapshots on each disk are at most ten times as large as the data that is left",
 		},
 		{

@@ -47,9 +47,6 @@ func (r *resourceChecker) observe(o shortage.Observation) {
 	check("bytes for requests", metrics.sum(shortage.RequestBytes, ""), metrics.sum(shortage.RequestLimit, ""))
 	check("connections", metrics.sum(shortage.Connections, ""), metrics.sum(shortage.ConnectionsLimit, ""))
 	replicas := int64(len(r.Topology.ShardNumbers()))
-	if limit, isSet := r.Schedule.NumberOfFlag("queue-operations"); isSet {
-		check("queued writes", metrics.sum(shortage.QueueOperations, ""), replicas*limit)
-	}
 	if limit, isSet := r.Schedule.NumberOfFlag("idempotency-bytes"); isSet {
 		used := metrics.sum(shortage.MemoryBytes, `part="writers"`) +
 			metrics.sum(shortage.MemoryBytes, `part="idempotency"`)

@@ -82,7 +82,6 @@ func (o *operator) askNode(ctx context.Context, endpoint string) {
 // The metrics that Scrape reports.
 const (
 	MemoryBytes      = "kvorum_memory_bytes"
-	QueueOperations  = "kvorum_queue_operations"
 	RequestBytes     = "kvorum_request_bytes"
 	RequestLimit     = "kvorum_request_bytes_limit"
 	Connections      = "kvorum_client_connections"
@@ -91,7 +90,7 @@ const (
 
 // ScrapedMetrics lists the metrics that Scrape reports.
 func ScrapedMetrics() []string {
-	return []string{MemoryBytes, QueueOperations, RequestBytes, RequestLimit, Connections, ConnectionsLimit}
+	return []string{MemoryBytes, RequestBytes, RequestLimit, Connections, ConnectionsLimit}
 }
 
 // samplesOfResources reads the ScrapedMetrics from a page in the text format of Prometheus.
