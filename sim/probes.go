@@ -60,6 +60,7 @@ func Probes() []Probe {
 			Line: "the leader deleted log entries that a follower still needed, so the follower needs a snapshot",
 		},
 		{ID: "stopped in good order", Line: "a node got SIGTERM and stopped in time"},
+		{ID: "stop cut short", Line: "a node exited because --shutdown-grace was over before it had stopped"},
 		{ID: "read at a deposed leader", Line: "a node answered a read as leader although another node already led"},
 		{
 			ID:   "linearizable read at a follower",

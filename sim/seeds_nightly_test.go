@@ -75,6 +75,28 @@ func TestRareFaultsAreHandled(t *testing.T) {
 	}
 }
 
+// TestRareLimitsAreReached has a schedule for each limit that only a few seeds reach.
+func TestRareLimitsAreReached(t *testing.T) {
+	l := openLab(t)
+	for probe, fields := range map[string]string{
+		"stop cut short": `"flags":["--shutdown-grace=5ms"],
+			"faults":[{"id":"stop","at":"4s","for":"1s","nodes":["n2"]}]`,
+		"automatic split": `"flags":["--split-load=5","--split-after=1s"]`,
+	} {
+		t.Run(probe, func(t *testing.T) {
+			t.Parallel()
+			s, err := schedule.Read(strings.NewReader(`{"version":3,"seed":1,"nodes":3,"shards":1,"duration":"25s",
+			"workload":{"clients":3,"keys":24,"rate":20},` + fields + `}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r := l.Run(t.Context(), s, cluster.Options{}); r.Reached[probe] == 0 || r.Verdict != sim.Good {
+				t.Errorf("reached %d times, %s: %v", r.Reached[probe], r.Verdict, r.Failures)
+			}
+		})
+	}
+}
+
 // TestGoroutineOrdersDiffer: with the same schedule, each goroutine seed gives another order.
 func TestGoroutineOrdersDiffer(t *testing.T) {
 	l := openLab(t)

@@ -55,6 +55,14 @@ func drawJournalSize(draw *rand.Rand) (flag string) {
 	return fmt.Sprint("--journal-bytes=", kib<<10)
 }
 
+// drawShutdownGrace sometimes returns a flag that ends a graceful stop before it is complete.
+func drawShutdownGrace(draw *rand.Rand) (flags []string) {
+	if draw.IntN(6) > 0 {
+		return nil
+	}
+	return []string{"--shutdown-grace=" + oneOf(draw, "5ms", "50ms", "400ms")}
+}
+
 // setting is an optional flag. One seed in oneIn sets the flag, to a random one of the values.
 type setting struct {
 	name   string

@@ -84,6 +84,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	}
 	faultDrawer{&Drawer{rand.New(rand.NewPCG(seed, 0x96073)), s}, d, fault}.drawAll()
 	s.Flags = append(s.Flags, drawJournalSize(rand.New(rand.NewPCG(seed, 0x3a1))))
+	s.Flags = append(s.Flags, drawShutdownGrace(rand.New(rand.NewPCG(seed, 0x96ace)))...)
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
@@ -107,12 +108,15 @@ func (s *Supervisor) stopped(n *Node, code int) {
 	if n.Broken {
 		return
 	}
-	if code != 0 && !n.excused && !s.rules.IsDisturbed(n) && !n.refusesDisk(code) {
+	hasShortGrace := s.schedule.Flag("shutdown-grace") != ""
+	switch {
+	case code == 0:
+		s.journal.Reach("stopped in good order")
+	case hasShortGrace && code == 1 && strings.Contains(n.LastOutput, "stopped, but not cleanly"):
+		s.journal.Reach("stop cut short")
+	case !n.excused && !s.rules.IsDisturbed(n) && !n.refusesDisk(code):
 		s.journal.Fail("graceful stop",
 			fmt.Sprintf("%s was asked to stop and exited with code %d: %s", n.Name, code, n.LastOutput))
-	}
-	if code == 0 {
-		s.journal.Reach("stopped in good order")
 	}
 	s.Restart(n)
 }

@@ -20,7 +20,7 @@ func All() []Oracle {
 			"no process ends unless a fault is the reason or it was asked to stop, none panics, " +
 				"not even in the handler of a request, and none is in a busy loop",
 		},
-		{"graceful stop", "a node that gets SIGTERM stops in time with exit code 0"},
+		{"graceful stop", "a node that gets SIGTERM stops in time, with exit code 0 unless --shutdown-grace is short"},
 		{
 			"operations end",
 			"every operation of a client ends within 12 s, which is a little more than the longest timeout",
