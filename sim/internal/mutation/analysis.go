@@ -108,7 +108,7 @@ func (a *Analysis) Close() (err error) {
 	return err
 }
 
-// patience is the factor for the budget of a mutant that seeds or random tests have killed before,
+// patience is the factor for the budget of a mutant that a seed of the simulator has killed before,
 // and that no directed test kills. Such a mutant can survive the ordinary budget by chance.
 const patience = 4
 
@@ -130,36 +130,45 @@ func (a *Analysis) Try(list []mutants.Mutant, earlier map[string]results.Mutant,
 		if c.earlier.Flags != a.config.Flags { // with other flags, a seed has other faults
 			c.earlier = results.Mutant{}
 		}
-		if m.KilledBy == "" && c.earlier.IsKilledByRandomInput() {
+		if m.KilledBy == "" && c.earlier.IsKilledByRandomInput() && c.earlier.RandomTest == "" {
 			c.budget *= patience
 		}
 		candidates, byName[m.Name] = append(candidates, c), m
 	}
-	var survivors []results.Mutant
+	var survivors []*candidate
 	err := a.config.search(a.journal, candidates, func(c *candidate) {
 		if c.IsKilledByRandomInput() {
 			done(c.Mutant)
 		} else {
-			survivors = append(survivors, c.Mutant)
+			survivors = append(survivors, c)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return inParallel(survivors, func(result results.Mutant) error {
-		m := byName[result.Name]
-		isKilled, err := a.headerKills(m)
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.Name, err)
+	return inParallel(survivors, func(c *candidate) error {
+		if err := a.tryKnownKiller(c, byName[c.Name]); err != nil {
+			return fmt.Errorf("%s: %w", c.Name, err)
 		}
-		if isKilled {
-			result.KilledBy = m.KilledBy
-		} else if m.KilledBy != "" {
-			a.config.Lab.Build.Say("%s is not killed by %s, although its header says so", m.Name, m.KilledBy)
-		}
-		done(result)
+		done(c.Mutant)
 		return nil
 	})
+}
+
+// tryKnownKiller runs the test or schedule that the mutant's header names, or else the random test
+// that has killed the mutant before, and updates the result.
+func (a *Analysis) tryKnownKiller(c *candidate, m mutants.Mutant) error {
+	killer := cmp.Or(m.KilledBy, c.earlier.RandomTest)
+	if slices.Contains(a.config.RandomTests, killer) && !c.isSeparate {
+		return a.config.focus(a.journal, c, killer)
+	}
+	isKilled, err := a.headerKills(m)
+	if isKilled {
+		c.KilledBy = m.KilledBy
+	} else if err == nil && m.KilledBy != "" {
+		a.config.Lab.Build.Say("%s is not killed by %s, although its header says so", m.Name, m.KilledBy)
+	}
+	return err
 }
 
 // headerKills reports whether the test or schedule in the mutant's "killed-by" line fails with the

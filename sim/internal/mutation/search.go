@@ -23,7 +23,8 @@ type Limits struct {
 	Budget time.Duration
 }
 
-// seedsPerRandomTest is the number of the simulator's seeds after which each random test runs once.
+// seedsPerRandomTest says how often each random test runs: after the first seed of the simulator,
+// and then once in this many seeds.
 const seedsPerRandomTest = 3
 
 // inputs returns the inputs in the order in which they are tried.
@@ -34,7 +35,7 @@ func (l Limits) inputs() iter.Seq[input] {
 				return
 			}
 			for _, test := range l.RandomTests {
-				if (seed-l.From+1)%seedsPerRandomTest == 0 && !yield(input{Seed: seed, RandomTest: test}) {
+				if (seed-l.From)%seedsPerRandomTest == 0 && !yield(input{Seed: seed, RandomTest: test}) {
 					return
 				}
 			}
@@ -165,6 +166,21 @@ func (l Limits) repeatKill(j *journal, c *candidate, killed func(*candidate)) er
 		killed(c)
 	}
 	return err
+}
+
+// focusedSeeds is how many seeds focus tries.
+const focusedSeeds = 16
+
+// focus runs one random test with the mutant alone, until a seed kills the mutant. It is for a
+// mutant that has used up its budget, although this test is known to kill it now and then.
+func (l Limits) focus(j *journal, c *candidate, randomTest string) error {
+	for seed := l.From; seed < l.From+focusedSeeds && !c.IsKilledByRandomInput(); seed++ {
+		in := input{Seed: seed, RandomTest: randomTest}
+		if err := tryInput(j, in, []*candidate{c}, func(*candidate) {}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // tryInput runs an input with all mutants that it can kill, and updates their results. It calls

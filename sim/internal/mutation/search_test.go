@@ -78,7 +78,7 @@ func TestGroupsFindEachKillWithFewRuns(t *testing.T) {
 		kills: map[string]input{
 			"same/a": {Seed: 2},
 			"same/b": {Seed: 2},
-			"random": {Seed: 3, RandomTest: "TestRandom"},
+			"random": {Seed: 4, RandomTest: "TestRandom"},
 			"late":   {Seed: 50},
 		},
 	}
@@ -87,9 +87,9 @@ func TestGroupsFindEachKillWithFewRuns(t *testing.T) {
 	}
 	found := w.search(t, filepath.Join(t.TempDir(), "journal"), 8*time.Second)
 	for _, want := range []results.Mutant{
-		{Name: "same/a", Seed: 2, Oracle: "exit", Tried: 2, HuntCPU: 2},
-		{Name: "same/b", Seed: 2, Oracle: "exit", Tried: 2, HuntCPU: 2},
-		{Name: "random", Seed: 3, RandomTest: "TestRandom", Tried: 4, HuntCPU: 4},
+		{Name: "same/a", Seed: 2, Oracle: "exit", Tried: 3, HuntCPU: 3},
+		{Name: "same/b", Seed: 2, Oracle: "exit", Tried: 3, HuntCPU: 3},
+		{Name: "random", Seed: 4, RandomTest: "TestRandom", Tried: 6, HuntCPU: 6},
 		{Name: "first-guard", Tried: 8, HuntCPU: 8}, // it fails only together with another mutant
 		{Name: "late", Tried: 8, HuntCPU: 8},
 		{Name: "survivor-99", Tried: 8, HuntCPU: 8},
@@ -133,17 +133,34 @@ func TestEarlierKillIsRepeatedFirst(t *testing.T) {
 	}
 }
 
+func TestFocusTriesSeedsOfOneRandomTest(t *testing.T) {
+	w := &world{kills: map[string]input{
+		"rare":  {Seed: focusedSeeds, RandomTest: "TestRandom"},
+		"rarer": {Seed: focusedSeeds + 1, RandomTest: "TestRandom"},
+	}}
+	j, _ := openJournal(filepath.Join(t.TempDir(), "journal"), w.execute)
+	for _, want := range []results.Mutant{
+		{Name: "rare", Seed: focusedSeeds, RandomTest: "TestRandom", Tried: focusedSeeds, HuntCPU: focusedSeeds},
+		{Name: "rarer", Tried: focusedSeeds, HuntCPU: focusedSeeds},
+	} {
+		c := &candidate{Mutant: results.Mutant{Name: want.Name}}
+		if err := (Limits{From: 1, To: 100}).focus(j, c, "TestRandom"); err != nil || c.Mutant != want {
+			t.Errorf("got %+v, %v; want %+v", c.Mutant, err, want)
+		}
+	}
+}
+
 func TestSearchResumesWithAGreaterBudget(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "journal")
 	w := &world{mutants: []string{"bug"}, kills: map[string]input{"bug": {Seed: 3}}}
 	if got := w.search(t, file, 2*time.Second)["bug"]; got.Status() != results.Survived {
 		t.Errorf("with a small budget: %+v", got)
 	}
-	if got := w.search(t, file, time.Hour)["bug"]; got.Seed != 3 || got.Tried != 3 {
+	if got := w.search(t, file, time.Hour)["bug"]; got.Seed != 3 || got.Tried != 4 {
 		t.Errorf("with a large budget: %+v", got)
 	}
 	for i, r := range w.runs {
-		if slices.Contains(w.runs[:i], r) {
+		if r.isSeed() && slices.Contains(w.runs[:i], r) {
 			t.Errorf("%+v was repeated", r)
 		}
 	}
