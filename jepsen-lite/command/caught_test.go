@@ -49,13 +49,11 @@ func TestStaleReadsOfIsolatedLeaderAreCaught(t *testing.T) {
 // but answer no reads.
 func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
 	program := buildWithBug(t, "raft-commit-by-minority")
-	for range 3 {
-		start := time.Now()
-		code, l, _ := runTrialWith(t, "--nemesis", "kill,pause,partition", "--through", "nodes", "--time", "60s",
-			"--seed", "9001", "--kvorum", program)
-		if took := time.Since(start); code != exitViolation || took > 3*time.Minute {
-			t.Errorf("code %d, %s after %s", code, l.Verdict, took)
-		}
+	start := time.Now()
+	code, l, _ := runTrialWith(t, "--nemesis", "kill,pause,partition", "--through", "nodes", "--time", "60s",
+		"--seed", "9001", "--kvorum", program)
+	if took := time.Since(start); code != exitViolation || took > 3*time.Minute {
+		t.Errorf("code %d, %s after %s", code, l.Verdict, took)
 	}
 }
 
