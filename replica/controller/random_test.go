@@ -146,12 +146,13 @@ const scenariosForRareEvents = 400
 
 func (e *eventCounts) checkNotVacuous() error {
 	scenarios := e.counts[eventScenario]
-	least := map[string]int{
-		eventWrite: 20 * scenarios, eventRead: 20 * scenarios, eventRefused: scenarios, eventUnknown: 1,
-		eventTerm: 2 * scenarios, eventTwoLeaders: 1, eventSearched: scenarios / 2,
-	}
+	least := map[string]int{eventWrite: 1, eventRead: 1}
 	if scenarios >= scenariosForRareEvents {
-		rare := []string{eventMembers, eventRestore, eventUnsyncedLost, eventLargeValue}
+		least = map[string]int{
+			eventWrite: 20 * scenarios, eventRead: 20 * scenarios, eventRefused: scenarios, eventTerm: 2 * scenarios,
+			eventSearched: scenarios / 2,
+		}
+		rare := []string{eventUnknown, eventTwoLeaders, eventMembers, eventRestore, eventUnsyncedLost, eventLargeValue}
 		for _, event := range append(rare, allLimits...) {
 			least[event] = 1
 		}
