@@ -42,6 +42,13 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 	}
 }
 
+// oraclesOfShortages are the oracles that a known bug may make fail. A known bug stops progress or
+// exceeds a limit, but never gives a wrong answer.
+var oraclesOfShortages = []string{
+	"resource-limits", "modest-progress", "honest-status", "own-work", "room-is-used", "copy-ends",
+	"convergence", "unfinished-changes",
+}
+
 // TestSchedulesOfKnownBugsFail runs the schedules that show bugs which are not fixed yet. Each must
 // fail as its field known_failure says. When the bug is fixed, remove that field and move the
 // schedule to testdata/regressions.
@@ -63,6 +70,11 @@ func TestSchedulesOfKnownBugsFail(t *testing.T) {
 				return s.KnownFailure.Matches(f.Oracle, f.Detail)
 			}) {
 				t.Errorf("the run lacks the failure %+v; it has %v", *s.KnownFailure, failures)
+			}
+			for _, f := range failures {
+				if !slices.Contains(oraclesOfShortages, f.Oracle) {
+					t.Errorf("a shortage cannot explain this failure: %v", f)
+				}
 			}
 		})
 	}

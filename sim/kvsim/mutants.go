@@ -164,7 +164,6 @@ func (c *mutantsCmd) finish(
 	for _, m := range list {
 		r, rate := found[m.Name], rates[m.Name]
 		r.Name = m.Name
-		hasDirectedTest := m.KilledBy != "" && !slices.Contains(mutants.RandomTests(), m.KilledBy)
 		last.Mutants = append(last.Mutants, r)
 		if !m.Harmless {
 			last.Counts[r.Status()]++
@@ -178,7 +177,7 @@ func (c *mutantsCmd) finish(
 			last.Regressions = append(last.Regressions, m.Name)
 			p.say("%s was killed by %d of %d earlier runs, but now by none of %d",
 				m.Name, rate.Kills, rate.Runs, r.Runs())
-		case r.Status() == results.Survived && r.Flags == "" && !hasDirectedTest && rate.Kills > 0:
+		case r.Status() == results.Survived && r.Flags == "" && m.KilledBy == "" && rate.Kills > 0:
 			p.say("%s has survived, perhaps by chance: it was killed by %d of %d earlier runs",
 				m.Name, rate.Kills, rate.Runs)
 		case r.Status() == results.Survived:

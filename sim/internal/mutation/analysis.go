@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -208,6 +209,9 @@ func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 		r, err = a.simulate(ctx, l, t, lab.Draw(t.Seed, a.config.Defaults))
 	case t.RandomTest != "":
 		r, err = a.test(ctx, l, t)
+		if r.hasTimedOut && len(strings.Fields(t.Mutants)) == 1 { // a busy machine must not count as a kill
+			r, err = a.test(ctx, l, t)
+		}
 	case a.tests[t.KilledBy] != nil:
 		r, err = confirmFailure(func() (run, error) { return a.test(ctx, l, t) })
 	default:
@@ -317,6 +321,7 @@ func (a *Analysis) test(ctx context.Context, l *lab.Lab, t trial) (run, error) {
 		r.CPU += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 		if err != nil {
 			r.Verdict, r.Detail = sim.Failed, string(out[:min(len(out), 2000)])
+			r.hasTimedOut = bytes.Contains(out, []byte("panic: test timed out"))
 			break
 		}
 	}

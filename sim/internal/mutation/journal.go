@@ -48,6 +48,8 @@ type run struct {
 	Reached []string      `json:"reached,omitempty"` // baselines only: the mutants whose changes the run reached
 	// PlainFails is set if a mutant has its own build, and the build without patches fails too.
 	PlainFails bool `json:"plain_fails,omitempty"`
+
+	hasTimedOut bool // a Go test has failed by exceeding its time limit
 }
 
 // journal runs each trial only once, and saves the runs in a file. When it is opened, it reloads
