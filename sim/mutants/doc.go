@@ -4,6 +4,7 @@
 //	# breaks: the promise that it breaks
 //	# class: raft, disk, read, outcome or store
 //	# killed-by: a Go test or a schedule file, in case that no default seed kills it (optional)
+//	# visible: what a client would notice (optional, only for readers)
 //
 // The patches in wild/ remove protection against known bugs of hashicorp/raft. The patches in
 // harmless/ break nothing: a tool that reports a bug in them is wrong. The patches in blind/ were
