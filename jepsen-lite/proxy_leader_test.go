@@ -84,12 +84,11 @@ func TestLeaderChangesThroughHAProxy(t *testing.T) {
 	}
 }
 
-// checkDelays fails if writes usually wait for a retry or a health check of HAProxy. It looks only
-// at medians, because a busy machine can delay any single leader change.
+// checkDelays fails if writes usually wait for a health check of HAProxy. It looks only at medians,
+// because a busy machine can delay any single leader change.
 func checkDelays(t *testing.T, rows map[string][]time.Duration, names []string) {
-	// The limit is longer than HAProxy's pause before a second connection attempt (200 ms), and
-	// shorter than the interval of its health checks (1 s). A busy machine also delays writes
-	// without a leader change.
+	// The limit is well below the interval of the health checks (1 s). A busy machine also delays
+	// writes without a leader change.
 	limit := max(300*time.Millisecond, 3*percentile(rows[names[0]], 0.5))
 	if median := percentile(rows[names[1]], 0.5); median > limit {
 		t.Errorf("half of the hand-overs stalled writes for %s or more, want at most %s", median, limit)

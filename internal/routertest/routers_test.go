@@ -18,7 +18,8 @@ const unjudged = "scenario without a witness"
 func TestRandomRouters(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // saves a tenth of the CPU time
 	covered := &coverage{counts: map[string]int{}}
-	randomtest.Run(t, 4, rapid.Custom(drawScenario), func(t *testing.T, s scenario) error {
+	counts := randomtest.Counts{Short: 4, Long: 200}
+	randomtest.Run(t, counts, rapid.Custom(drawScenario), func(t *testing.T, s scenario) error {
 		return runScenario(t, s, covered)
 	})
 	for _, name := range slices.Sorted(maps.Keys(covered.counts)) {

@@ -34,7 +34,8 @@ func TestRandomShard(t *testing.T) {
 	// garbage collector would run all the time.
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	seen := &eventCounts{counts: map[string]int{}}
-	randomtest.Run(t, 12, shardScenarios(), func(t *testing.T, scenario shardScenario) error {
+	counts := randomtest.Counts{Short: 12, Long: scenariosForRareEvents}
+	randomtest.Run(t, counts, shardScenarios(), func(t *testing.T, scenario shardScenario) error {
 		return runShardScenario(t, scenario, seen)
 	})
 	t.Log(seen)

@@ -37,7 +37,8 @@ const (
 
 func TestRandomClient(t *testing.T) {
 	totals := map[string]int{}
-	randomtest.Run(t, scenarioCount, rapid.Custom(drawScenario), func(t *testing.T, s scenario) error {
+	counts := randomtest.Counts{Short: scenarioCount, Long: scenariosForRareEvents}
+	randomtest.Run(t, counts, rapid.Custom(drawScenario), func(t *testing.T, s scenario) error {
 		totals["scenarios"]++
 		w := newWorld(t, s, totals)
 		if w.run(t.Context()) {

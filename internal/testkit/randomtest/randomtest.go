@@ -3,7 +3,7 @@
 //
 // Two environment variables control all of these tests:
 //
-//	KVORUM_TEST_TIME=5m   run new scenarios for this long, instead of a fixed number of them
+//	KVORUM_TEST_TIME=5m   make a long run, which takes at least this time
 //	RAPID_SEED=42         begin with this seed, instead of a random seed
 //
 // A seed determines the scenario, but not the order of goroutines. To see a failure again, it may
@@ -27,24 +27,36 @@ import (
 // TimeVariable names the environment variable that says how long a random test runs.
 const TimeVariable = "KVORUM_TEST_TIME"
 
-// Run draws count scenarios, and calls run with each of them under memnet.Test. If run returns an
-// error, rapid looks for a smaller scenario that fails too, and the test fails with that scenario
-// and its seed. If TimeVariable is set, Run continues with further scenarios until that time has
-// passed.
+// Counts says how many scenarios a test runs.
+type Counts struct {
+	// Short is the number of scenarios of an ordinary run.
+	Short int
+	// Long is the smallest number of scenarios if TimeVariable is set. A test can require rare
+	// events of so many scenarios, however slow the machine is.
+	Long int
+}
+
+// Run draws scenarios, and calls run with each of them under memnet.Test. If run returns an error,
+// rapid looks for a smaller scenario that fails too, and the test fails with that scenario and its
+// seed. If TimeVariable is set, Run continues until that time has passed and counts.Long scenarios
+// have run.
 //
 // The test must not call t.Parallel, because Run changes the flags of rapid, which are global.
-func Run[S any](t *testing.T, count int, scenarios *rapid.Generator[S], run func(*testing.T, S) error) {
+func Run[S any](t *testing.T, counts Counts, scenarios *rapid.Generator[S], run func(*testing.T, S) error) {
 	t.Helper()
-	deadline := time.Now().Add(timeToRun(t))
+	deadline, remaining := time.Now(), counts.Short
+	if duration := timeToRun(t); duration > 0 {
+		deadline, remaining = deadline.Add(duration), counts.Long
+	}
 	seed := flag.Lookup("rapid.seed").Value.(flag.Getter).Get().(uint64)
 	if seed == 0 {
 		seed = newSeed()
 	}
-	setFlag(t, "rapid.checks", strconv.Itoa(count))
+	setFlag(t, "rapid.checks", strconv.Itoa(counts.Short))
 	setFlag(t, "rapid.nofailfile", "true")
 	for ; ; seed = newSeed() {
 		// The seed is printed first, because a panic in another goroutine ends the process at once.
-		fmt.Printf("%s: %d scenarios from RAPID_SEED=%d\n", t.Name(), count, seed)
+		fmt.Printf("%s: %d scenarios from RAPID_SEED=%d\n", t.Name(), counts.Short, seed)
 		setFlag(t, "rapid.seed", strconv.FormatUint(seed, 10))
 		rapid.Check(t, func(draws *rapid.T) {
 			scenario := scenarios.Draw(draws, "scenario")
@@ -54,7 +66,7 @@ func Run[S any](t *testing.T, count int, scenarios *rapid.Generator[S], run func
 				draws.Fatal(err)
 			}
 		})
-		if !time.Now().Before(deadline) {
+		if remaining -= counts.Short; remaining <= 0 && !time.Now().Before(deadline) {
 			return
 		}
 	}

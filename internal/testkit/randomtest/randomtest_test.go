@@ -24,7 +24,7 @@ func TestSeedDeterminesScenarios(t *testing.T) {
 		t.Run(seed, func(t *testing.T) {
 			t.Setenv(TimeVariable, "")
 			setFlag(t, "rapid.seed", seed)
-			Run(t, 5, Size(1, 1<<30), func(_ *testing.T, size int) error {
+			Run(t, Counts{Short: 5, Long: 100}, Size(1, 1<<30), func(_ *testing.T, size int) error {
 				drawn = append(drawn, size)
 				return nil
 			})
@@ -34,5 +34,17 @@ func TestSeedDeterminesScenarios(t *testing.T) {
 	first, again, other := drawFrom("1"), drawFrom("1"), drawFrom("1000")
 	if len(first) != 5 || !slices.Equal(first, again) || slices.Equal(first, other) {
 		t.Errorf("seed 1 gave %v and %v, and seed 1000 gave %v", first, again, other)
+	}
+}
+
+func TestLongRunHasEnoughScenariosHoweverShortItsTime(t *testing.T) {
+	t.Setenv(TimeVariable, "1ns")
+	count := 0
+	Run(t, Counts{Short: 5, Long: 12}, Size(1, 1<<30), func(*testing.T, int) error {
+		count++
+		return nil
+	})
+	if count != 15 {
+		t.Errorf("%d scenarios have run, want three rounds of five", count)
 	}
 }
