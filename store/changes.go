@@ -18,7 +18,7 @@ const (
 type Change struct {
 	Kind ChangeKind
 	Slot Slot
-	// lacksOldValue is true if the old value was dropped to save memory (see changeLog.record). In
+	// lacksOldValue is true if the old value was dropped to save memory (see admitOldValue). In
 	// that case before has no value, and for a removal neither has row.
 	lacksOldValue bool
 	// Revision is the shard's revision after this change. A stored row has the same revision,
@@ -84,6 +84,9 @@ type changeLog struct {
 	limit  uint64         // in bytes; the newest block is kept even if it exceeds the limit
 	kept   uint64         // bytes of all blocks
 	views  uint64         // number of views published so far
+	// allowanceUsed is the size of the old values that were kept since the last view, although the
+	// log was full; see admitOldValue.
+	allowanceUsed uint64
 }
 
 const (
@@ -121,13 +124,9 @@ func (m *StateMachine) recordChange(c Change) {
 	m.changes.record(c)
 }
 
-// record appends a change, and drops old blocks that exceed the limit. One entry can remove or
-// replace a thousand large values, so once half of the memory for recent changes is in use, record
-// no longer keeps old values. Otherwise it would have to drop whole changes, which would also end
-// the watches of unrelated keys.
+// record appends a change, and drops old blocks that exceed the limit.
 func (l *changeLog) record(c Change) {
-	if c.before != nil && l.kept > 2*l.blockBytes() && l.kept/(recentChangesFactor/2) > l.limit &&
-		len(c.before.value()) > changeOverhead {
+	if c.before != nil && !l.admitOldValue(uint64(len(c.before.value()))) {
 		c.dropOldValue()
 	}
 	if l.newest == nil || l.newest.count == changeBlockSize || l.newest.bytes >= l.blockBytes() {
@@ -146,6 +145,25 @@ func (l *changeLog) record(c Change) {
 		l.blocks = l.blocks[1:]
 	}
 }
+
+// admitOldValue reports whether a change may keep an old value of the given size. One entry can
+// remove or replace a thousand large values. If the log kept them all, it would have to drop whole
+// changes, which would also end the watches of unrelated keys. So once half of the memory for
+// recent changes is in use, each view has only a small allowance for old values. The allowance
+// protects the watches of ordinary keys from a large change of another key.
+func (l *changeLog) admitOldValue(bytes uint64) bool {
+	if bytes <= changeOverhead || l.kept <= 2*l.blockBytes() || l.kept/(recentChangesFactor/2) <= l.limit {
+		return true
+	}
+	if l.allowanceUsed+bytes > l.limit/4 {
+		return false
+	}
+	l.allowanceUsed += bytes
+	return true
+}
+
+// beginView is called when the state machine has published a view.
+func (l *changeLog) beginView() { l.views, l.allowanceUsed = l.views+1, 0 }
 
 // blockBytes returns the size at which a block is full. It follows the limit, so that a small limit
 // is not exceeded many times over by the newest block.

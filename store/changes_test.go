@@ -117,6 +117,21 @@ func TestLargeDeletionKeepsItsChanges(t *testing.T) {
 	}
 }
 
+func TestLargeChangeLeavesTheOldValuesOfOtherKeys(t *testing.T) {
+	m := started(t, identity(LastByte))
+	m.KeepChanges(64 << 10)
+	large, small := string(make([]byte, 100_000)), string(make([]byte, 1000))
+	do(t, m, 1, put("large", large), put("small", small))
+	for round := range 20 {
+		do(t, m, 1, put("large", large))
+		before := m.View()
+		do(t, m, 1, put("small", small))
+		if changes, ok := m.View().ChangesAfter(before); !ok || changes[0].LacksOldValue() {
+			t.Fatalf("round %d: the change of the small key is missing, or lacks its old value", round)
+		}
+	}
+}
+
 // Revisions count the changes of all slots, so their number says nothing about one slot.
 func TestChangesOfAQuietSlotOutliveThoseOfOthers(t *testing.T) {
 	m := started(t, identity(LastByte))

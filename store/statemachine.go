@@ -133,7 +133,7 @@ func (m *StateMachine) publish() {
 	before := m.view.Load()
 	v := before.next(m.state, m.dirty)
 	v.changes, v.restores = m.changes.end(), m.restores
-	m.changes.views++
+	m.changes.beginView()
 	for _, s := range m.dirty {
 		m.touched[s] = false
 	}
