@@ -109,6 +109,28 @@ func TestFloodOfRetriesHarmsOnlyItsOwnToken(t *testing.T) {
 	}
 }
 
+// The keys "a" and "b" are in different shards, and "a" is the primary key of the transaction.
+func TestTransactionNeedsMemoryForItsResultOnlyInOneShard(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newCluster(t, inMemory(1, node.Config{IdempotencyBytes: 16 << 10}))
+		sent := 0
+		send := func(method, path, body string) string {
+			sent++
+			header := http.Header{wire.HeaderIdempotencyKey: {fmt.Sprint("key-", sent)}}
+			return c.sendTo(c.Nodes[0].APIAddress(), method, path, body, header)
+		}
+		for !strings.Contains(send("PUT", "/v1/kv/b", ""), string(wire.CodeIdempotencyFull)) {
+			if sent > 1000 {
+				t.Fatal("the puts are never refused")
+			}
+		}
+		reply := send("POST", "/v1/txn", `{"then":[{"op":"put","key":"a","value":""},{"op":"put","key":"b","value":""}]}`)
+		if strings.Contains(reply, "problem") {
+			t.Errorf("the transaction got %s", reply)
+		}
+	})
+}
+
 func TestClientsGoOnWhenThereIsNoMemoryForWriters(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newCluster(t, inMemory(1, node.Config{IdempotencyBytes: 16 << 10}))

@@ -84,7 +84,8 @@ func (c *Controller) dryRun(view *store.View, command *store.Command) (result st
 	if isNoOp && view.ShowsDueRow(WallClock(), command.Key) {
 		return store.Result{}, false // the row is past its deadline, and the command's log entry would remove it first
 	}
-	if isNoOp || !command.IsRepeatable() {
+	// Of the shards of a transaction, only the owner of the primary key stores the result.
+	if isNoOp || !command.IsRepeatable() || !view.Owns(command.Key) {
 		return result, isNoOp
 	}
 	short := shortageOf(command)
