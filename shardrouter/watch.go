@@ -33,6 +33,7 @@ type keyWatch struct {
 	ready      bool                // the "ready" event has been sent
 	wrote      time.Time           // when something was sent last
 	requested  time.Time           // when positions were requested last
+	resumed    time.Time           // when resume subscribed last
 }
 
 // Watch implements kv.Service.
@@ -217,12 +218,24 @@ func (k *keyWatch) Receive(send func(kv.Event) error) error {
 	return nil
 }
 
+// resubscribeInterval is the shortest time between two calls of resume that subscribe. Without it,
+// a subscription that always fails at the same change would be repeated without a pause.
+const resubscribeInterval = 100 * time.Millisecond
+
 // resume subscribes again after a subscription has ended, for example because its replica was
-// closed or some of the keys moved to another shard. It ends the watch if the client was too slow.
+// closed or some of the keys moved to another shard. It ends the watch if the client was too slow,
+// or if this node has no memory for a change, because another subscription would not help.
 func (k *keyWatch) resume(reason *wire.Error, send func(kv.Event) error) error {
-	if reason.Code == wire.CodeWatchSlow {
+	if reason.Code == wire.CodeWatchSlow || reason.Code == wire.CodeOverloaded {
 		return k.end(reason, send)
 	}
+	if pause := resubscribeInterval - time.Since(k.resumed); pause > 0 {
+		select {
+		case <-time.After(pause):
+		case <-k.ctx.Done():
+		}
+	}
+	k.resumed = time.Now()
 	if err := k.subscribe(); err != nil {
 		return k.end(err, send)
 	}

@@ -160,6 +160,39 @@ func TestCopiesForWatchersCountInTheBudget(t *testing.T) {
 	}
 }
 
+// Each subscription fails at its first change.
+func TestFailingSubscriptionIsNotRepeatedWithoutAPause(t *testing.T) {
+	large, _ := json.Marshal(kv.WatchUpdate{Change: &kv.KeyChange{Key: []byte("k"), Value: make([]byte, 1<<20)}})
+	for _, test := range []struct {
+		name, line, wantInReply string
+		mostSubscriptions       int64
+	}{
+		{"no memory for the change", string(large), string(wire.CodeOverloaded), 1},
+		{"malformed change", "{", "", 30},
+	} {
+		memnet.Run(t, test.name, func(t *testing.T) {
+			var subscriptions atomic.Int64
+			base := routerOfWatches(t, 1, budget.New(1<<20), func(w http.ResponseWriter, _ *http.Request) {
+				if subscriptions.Add(1) <= test.mostSubscriptions {
+					fmt.Fprintf(w, "0\n%s\n", test.line)
+				}
+			})
+			transport, release := transportTo(fakeHost)
+			defer release()
+			watcher := http.Client{Transport: transport, Timeout: 2 * time.Second}
+			response, err := watcher.Get(base + "/v1/watch?key=k&from=now")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			text, _ := io.ReadAll(response.Body) // until the end of the watch, or the timeout
+			if subscriptions.Load() > test.mostSubscriptions || !strings.Contains(string(text), test.wantInReply) {
+				t.Errorf("%d subscriptions, and the watcher got %q", subscriptions.Load(), text)
+			}
+		})
+	}
+}
+
 // TestUnwantedPreviousValuesDoNotCutOffAWatcher: one transaction deletes more than a queue holds.
 func TestUnwantedPreviousValuesDoNotCutOffAWatcher(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {

@@ -106,7 +106,9 @@ func receiveUpdates(stream *lineStream, queue *kv.WatchQueue) {
 		if err == nil && update == (kv.WatchUpdate{}) {
 			err = stream.from.lost(errors.New("an update is empty"))
 		}
-		if err != nil {
+		if refusal, isRefusal := errors.AsType[*wire.Error](err); isRefusal { // there is no memory for the line
+			update = kv.WatchUpdate{Err: refusal}
+		} else if err != nil {
 			update = kv.WatchUpdate{Err: wire.Errorf(wire.CodeUnreachable, "%v", err)}
 		}
 		queue.PushCopy(update)
