@@ -206,6 +206,9 @@ func (d *Directory) learnMove(from wire.Shard, move kv.Move) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.Routing()
+	if _, isShown := kv.BucketsIn(&old.Table)[move.To]; isShown {
+		return // the refusal came late, and the move could hide later splits that the table shows
+	}
 	next := *old
 	others := slices.DeleteFunc(slices.Clone(old.Moved), func(known kv.Move) bool { return known == move })
 	next.Moved = append(others, move)

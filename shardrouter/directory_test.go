@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -31,6 +32,19 @@ func TestTableIsFoundThroughAnySeed(t *testing.T) {
 			t.Errorf("the seed was asked %d times in a second", c.tableCalls)
 		}
 		c.want(c.shards.Write, "n2", "")
+	})
+}
+
+// Shard 1 was split from shard 0, and shard 2 from shard 1.
+func TestLateRefusalHidesNoNewerSplit(t *testing.T) {
+	withStubs(t, func(t *testing.T, c *stubCluster) {
+		table := tableWith(membersAt("n2"))
+		table.Slots['a'], table.Slots['b'] = 1, 2
+		c.dir.Install(table)
+		c.dir.learnMove(0, kv.Move{Buckets: store.WholeSlots('a', 'b'), To: 1})
+		if shard, err := c.dir.Routing().ShardOf([]byte("b")); shard != 2 {
+			t.Errorf("the key is routed to shard %d (%v), want 2", shard, err)
+		}
 	})
 }
 
