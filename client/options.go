@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -99,9 +100,10 @@ func (o options) isRepeatable() bool { return o.hasWriteID || o.idempotencyKey !
 // OnlyThisCall is set).
 func (o options) withEarlierCalls(failure *Error) *Error {
 	failure.WriteID, failure.IdempotencyKey = o.writeID, o.idempotencyKey
-	// A transaction across shards is refused without a record.
+	// A transaction across shards is refused without a record. The client cannot tell how many
+	// shards a transaction involved, and all of these refusals depend on the data.
 	mayBeForgotten := failure.Operation == transactionOperation &&
-		(failure.Code == wire.CodeNotANumber || failure.Code == wire.CodeNumberRange)
+		slices.Contains([]wire.Code{wire.CodeNotANumber, wire.CodeNumberRange, wire.CodeValueTooLarge}, failure.Code)
 	if o.isRepeatable() && !o.onlyThisCall && failure.Outcome == wire.NotApplied &&
 		(failure.Status == 0 || failure.Code.IsTemporary() || mayBeForgotten) {
 		failure.Outcome = wire.Unknown

@@ -52,10 +52,12 @@ func TestTransactionRefusedAfterLostReply(t *testing.T) {
 
 // TestRepeatedTransactionIsRefused: the same holds for the attempt of an earlier call.
 func TestRepeatedTransactionIsRefused(t *testing.T) {
-	c, _ := serve(t, nil, problem(wire.CodeNumberRange), problem(wire.CodeNumberRange))
+	c, _ := serve(t, nil, problem(wire.CodeNumberRange), problem(wire.CodeValueTooLarge), problem(wire.CodeNumberRange))
 	increment := Transaction{Then: []Op{OpIncrement("a", 1, Max(0))}}
-	if _, err := c.Transact(testContext(t), increment, IdempotencyKey("k")); OutcomeOf(err) != wire.Unknown {
-		t.Errorf("%v, want an unknown outcome", err)
+	for range 2 {
+		if _, err := c.Transact(testContext(t), increment, IdempotencyKey("k")); OutcomeOf(err) != wire.Unknown {
+			t.Errorf("%v, want an unknown outcome", err)
+		}
 	}
 	_, err := c.Transact(testContext(t), increment, IdempotencyKey("k"), OnlyThisCall())
 	if OutcomeOf(err) != wire.NotApplied {
