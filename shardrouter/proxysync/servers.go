@@ -14,14 +14,15 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 )
 
-// These are the HAProxy backends whose servers this package manages. Both have the same server
+// These are the HAProxy backends whose servers this package manages. All have the same server
 // names, which the server-template directive creates without addresses.
 const (
-	readBackend  = "reads"
-	writeBackend = "writes"
+	readBackend       = "reads"
+	writeBackend      = "writes"
+	repeatableBackend = "repeatable"
 )
 
-func backends() []string { return []string{readBackend, writeBackend} }
+func backends() []string { return []string{readBackend, writeBackend, repeatableBackend} }
 
 // server is what HAProxy says of one server of a backend.
 type server struct {
@@ -45,12 +46,15 @@ const (
 
 // look reads the servers and the slot map.
 func (s Socket) look(ctx context.Context, mapName string) (state, error) {
-	reply, err := s.Run(ctx,
-		"show servers state "+readBackend+";show servers state "+writeBackend+";show map "+mapName, "")
+	st, commands := state{backends: map[string]map[string]server{}}, ""
+	for _, backend := range backends() {
+		st.backends[backend] = map[string]server{}
+		commands += "show servers state " + backend + ";"
+	}
+	reply, err := s.Run(ctx, commands+"show map "+mapName, "")
 	if err != nil {
 		return state{}, err
 	}
-	st := state{backends: map[string]map[string]server{readBackend: {}, writeBackend: {}}}
 	for line := range strings.Lines(reply) {
 		line = strings.TrimSpace(line)
 		if _, row, ok := strings.Cut(line, " "); ok && strings.HasPrefix(line, "0x") {

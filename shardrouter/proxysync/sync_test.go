@@ -398,11 +398,13 @@ func TestServerIsDrainedBeforeItGoes(t *testing.T) {
 	}
 	st := state{
 		names:    []string{"server1", "server2", "server3"},
-		backends: map[string]map[string]server{readBackend: servers, writeBackend: servers},
+		backends: map[string]map[string]server{readBackend: servers, writeBackend: servers, repeatableBackend: servers},
 	}
 	want := []string{
 		"set server reads/server1 state drain", "set server writes/server1 state drain",
+		"set server repeatable/server1 state drain",
 		"set server reads/server2 state maint", "set server writes/server2 state maint",
+		"set server repeatable/server2 state maint",
 	}
 	if got := st.empty(nil); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

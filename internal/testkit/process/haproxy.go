@@ -144,7 +144,7 @@ func (h *HAProxy) CheckUp(ctx context.Context, shards, n int) error {
 	if err := h.Alive(); err != nil {
 		return err
 	}
-	for _, backend := range []string{"reads", "writes"} {
+	for _, backend := range []string{"reads", "writes", "repeatable"} {
 		servers, err := h.Servers(ctx, backend)
 		if err != nil || len(servers) != n {
 			return errors.Join(err, fmt.Errorf("up in %s: %v", backend, servers))

@@ -50,7 +50,7 @@ func metricIn(text, name string) (float64, error) {
 }
 
 // Asked looks up a write in HAProxy's log by its request id, and returns the node to which HAProxy
-// sent it. It returns an error if HAProxy did not use the backend "writes", which means that
+// sent it. It returns an error if HAProxy did not use a backend for writes, which means that
 // HAProxy had not learned the nodes from the router.
 func (c *Compose) Asked(ctx context.Context, request string) (node string, err error) {
 	writes, err := c.Writes(ctx, request)
@@ -95,7 +95,7 @@ func writesIn(log string, servicesByHost map[string]string, requests []string) (
 		if !found {
 			return nil, fmt.Errorf("HAProxy's log has no request %s", request)
 		}
-		if a.Backend != "writes" {
+		if a.Backend != "writes" && a.Backend != "repeatable" {
 			return nil, fmt.Errorf("HAProxy sent the write to the backend %s", a.Backend)
 		}
 		host, _, err := net.SplitHostPort(a.Address)
