@@ -19,7 +19,10 @@ const (
 	suspectAfter = 500 * time.Millisecond
 	// leaveAfter is how much more time a suspect endpoint gets to answer after another endpoint has
 	// answered a probe.
-	leaveAfter = 750 * time.Millisecond
+	leaveAfter = 250 * time.Millisecond
+	// retryStagger replaces probeStagger before a retry, because the next endpoint may be the node
+	// whose failure has caused the retry.
+	retryStagger = 20 * time.Millisecond
 )
 
 var errLeft = fmt.Errorf("the endpoint hangs or is not ready, and another endpoint answers: %w",
@@ -28,7 +31,7 @@ var errLeft = fmt.Errorf("the endpoint hangs or is not ready, and another endpoi
 // chooseEndpoint returns the index of the endpoint for the next attempt. The index is 0 unless the
 // first endpoint fails a probe. chooseEndpoint sends only probes and never r itself, so it is safe
 // for any write.
-func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*url.URL) int {
+func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*url.URL, isRetry bool) int {
 	if len(endpoints) == 1 {
 		return 0
 	}
@@ -36,7 +39,11 @@ func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*ur
 	if !last.IsZero() && !r.localView && (!r.write || time.Since(last) < writeTrust) {
 		return 0
 	}
-	best, _ := c.sender.probes.best(ctx, endpoints)
+	stagger := probeStagger
+	if isRetry {
+		stagger = retryStagger
+	}
+	best, _ := c.sender.probes.bestWithStagger(ctx, endpoints, stagger)
 	if best != 0 {
 		c.leave(endpoints[0])
 	}
@@ -77,13 +84,13 @@ func (c *Client) attemptMonitored(ctx context.Context, r *request, endpoints []*
 func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 	for {
 		last := c.sender.probes.lastReply(endpoints[0])
-		isSuspect := time.Since(last) >= suspectAfter
-		if isSuspect {
+		wait, isSuspect := suspectAfter-time.Since(last), false
+		if wait <= 0 {
 			best, _ := c.sender.probes.best(ctx, endpoints)
-			isSuspect = best != 0
+			wait, isSuspect = leaveAfter, best != 0
 		}
 		select {
-		case <-time.After(leaveAfter):
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return false
 		}

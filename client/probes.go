@@ -78,6 +78,13 @@ func (p *prober) forget(endpoint *url.URL) {
 // if none is ready, of an endpoint that replied at all. It also returns that endpoint's HTTP
 // status. Both results are 0 if no endpoint replies, or when ctx ends.
 func (p *prober) best(ctx context.Context, endpoints []*url.URL) (index, status int) {
+	return p.bestWithStagger(ctx, endpoints, probeStagger)
+}
+
+// bestWithStagger is like best, and probes the next endpoint after the given time without a reply.
+func (p *prober) bestWithStagger(
+	ctx context.Context, endpoints []*url.URL, stagger time.Duration,
+) (index, status int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	probes := []*probe{p.start(endpoints[0])}
@@ -87,7 +94,7 @@ func (p *prober) best(ctx context.Context, endpoints []*url.URL) (index, status 
 		}
 		replied := slices.IndexFunc(probes, func(q *probe) bool { return q.status != 0 })
 		last := probes[len(probes)-1]
-		switch left := probeStagger - time.Since(last.began); {
+		switch left := stagger - time.Since(last.began); {
 		case !last.ended && left > 0:
 			p.awaitNews(ctx, time.After(left))
 		case len(probes) < len(endpoints):

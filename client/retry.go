@@ -53,7 +53,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			endpoints = startingAt(endpoints, 1)
 		}
 		hadTime := ctx.Err() == nil
-		skipped := c.chooseEndpoint(ctx, r, endpoints)
+		skipped := c.chooseEndpoint(ctx, r, endpoints, n > 0)
 		endpoints, untried = startingAt(endpoints, skipped), untried-skipped-1
 		triedAll = triedAll || untried <= 0
 		endpoint, begun := endpoints[0], time.Now()
@@ -96,8 +96,8 @@ func (c *Client) noteFailure(ctx context.Context, r *request, endpoint *url.URL,
 		return
 	}
 	c.routes.avoid(endpoint) // otherwise calls with a short deadline would never reach another endpoint
-	if failure.Problem != nil {
-		took = 0 // the endpoint has answered, so the next attempt need not wait for a better endpoint
+	if failure.Problem != nil || errors.Is(failure.Err, errLeft) {
+		took = 0 // an endpoint has answered, so the next attempt need not wait for a better endpoint
 	}
 	c.routes.fallback.afterFailure(ctx, took)
 }
@@ -293,13 +293,16 @@ func (r *request) repeatableAfter(e *Error, mayBeApplied bool) bool {
 
 // wait returns the backoff after attempt n, counted from 0. The backoff is at least the server's
 // Retry-After, unless the next attempt goes to another node and the error concerns only the node
-// that sent it.
+// that sent it. There is no backoff if a first attempt got no reply, and another node is next.
 func (p RetryPolicy) wait(n int, e *Error, otherNode bool) time.Duration {
 	d := p.Max
 	if n < 30 && p.Base<<n > 0 {
 		d = min(p.Max, p.Base<<n)
 	}
 	d = d/2 + rand.N(d/2+1)
+	if otherNode && n == 0 && e.Status == 0 && e.Err != nil {
+		return 0 // the node has probably crashed, and the others replace it within milliseconds
+	}
 	if otherNode && onlyThisNode(e) {
 		return d
 	}

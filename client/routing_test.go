@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -170,8 +171,9 @@ func TestRetryWaitsGrow(t *testing.T) {
 		"shorter wish than ours": {
 			20, &Error{Code: wire.CodeOverloaded, retryAfter: 1}, false, 500 * time.Millisecond, time.Second,
 		},
+		"first node has crashed": {0, &Error{Err: io.EOF}, true, 0, 0},
 		"connection refused, another": {
-			0, &Error{notConnected: true}, true, 5 * time.Millisecond, 10 * time.Millisecond,
+			1, &Error{notConnected: true, Err: io.EOF}, true, 10 * time.Millisecond, 20 * time.Millisecond,
 		},
 	}
 	for name, test := range tests {
