@@ -24,7 +24,7 @@ RANDOM_TESTS = ./replica/controller ./internal/routertest ./internal/clienttest/
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: release fixtures audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants random help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
+.PHONY: release fixtures audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants random help check nightly wasm bench bench-keys bench-applications bench-failover microbench fuzz images nettools readable compose-v2-check build clean
 
 help:
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -140,6 +140,9 @@ bench-applications: # transactions against puts, a million keys that expire at o
 	$(GO) test -run '^$$' -bench '^BenchmarkTransactionLatency$$' -benchtime 30x ./internal/node
 	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./internal/node
 	$(GO) test -tags integration -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
+
+bench-failover: # the slowest write after a leader is killed or frozen, and the delay of a watch (2 minutes)
+	$(GO) test -tags integration -run '^$$' -bench '^Benchmark(Failover|WatchAtAFollower)$$' -benchtime 11x ./jepsen-lite
 
 microbench: ## the Go benchmarks; BENCH=regexp
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(PACKAGES)

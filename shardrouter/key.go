@@ -14,7 +14,7 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 	req.AttemptTimeout = r.cfg.ReadAttempt
 	err = r.shards.AtKey(ctx, req.Key, func(shard wire.Shard) (err error) {
 		local, has := r.dir.Local(shard)
-		readsHere := req.Operation.Reads() && has && local.Local.HasCaughtUp()
+		readsHere := req.Operation.Reads() && has && local.Local.HasCaughtUp() && !r.shards.breakers.isOpen(shard)
 		if readsHere { // fast path for most reads, which avoids creating a context and a timer
 			if reply, err = local.Replica.Execute(ctx, req); err == nil || !canRetryRead(err) {
 				return err
@@ -42,7 +42,8 @@ func (r *Router) executeIn(
 	}
 	if req.Operation.Reads() {
 		spread := req.Consistency == wire.Stale || req.Consistency == wire.Bounded
-		err = r.shards.readWith(ctx, shard, readOptions{spread: spread, localFailed: localFailed}, try)
+		options := readOptions{spread: spread, needsLeader: !spread, localFailed: localFailed}
+		err = r.shards.readWith(ctx, shard, options, try)
 	} else {
 		err = r.shards.Write(ctx, shard, try)
 	}

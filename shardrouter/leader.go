@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 )
 
 // Leaders caches the last known leader of each shard, learned from replies to writes, from refusals
@@ -107,42 +108,76 @@ func (l *Leaders) find(ctx context.Context, shard wire.Shard, news <-chan struct
 	return answer
 }
 
+// askAgainAfter is how soon queryReplicas asks a replica again while other replicas do not answer.
+const askAgainAfter = 20 * time.Millisecond
+
 // queryReplicas asks all replicas at once and returns the leader with the highest term, because a
 // leader that was cut off may still believe that it leads in an older term. It returns as soon as
-// no better answer can arrive.
+// no better answer can arrive. While it waits for a replica that hangs, it keeps asking the others,
+// because they may be electing the successor of that replica.
 func (l *Leaders) queryReplicas(ctx context.Context, shard wire.Shard) (found leaderAnswer) {
 	targets := l.dir.Targets(shard)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	var asking sync.WaitGroup
+	defer asking.Wait()
 	defer cancel()
-	replies := make(chan *wire.NodeStatus, len(targets))
+	replies := make(chan statusReply)
 	for _, t := range targets {
-		go func() {
-			if status, err := t.Admin.Status(ctx); err == nil {
-				replies <- &status
-			} else {
-				replies <- nil
-			}
-		}()
+		asking.Go(func() { askRepeatedly(ctx, t, replies) })
 	}
-	inTerm := map[uint64]int{} // by term: how many replicas are in it
-	for range targets {
-		status := <-replies
-		if status == nil {
+	latest := map[string]*wire.NodeStatus{} // by node; nil if the call has failed
+	for len(latest) < len(targets) {
+		var reply statusReply
+		select {
+		case reply = <-replies:
+		case <-ctx.Done():
+			return found
+		}
+		if latest[reply.node] = reply.status; reply.status == nil {
 			continue
 		}
+		status := reply.status
 		found.reached = true
-		inTerm[status.Term]++
 		if status.Role == "leader" && status.Term >= found.term {
 			found.node, found.term = status.Node, status.Term
 		}
 		if _, known := l.dir.targetOf(shard, status.Leader); status.Leader != "" && !known {
 			l.dir.LearnMembers(*status) // replicas have moved
 		}
-		if found.node != "" && inTerm[found.term] > len(targets)/2 {
-			cancel() // a majority is in the leader's term: no other answer can be better
+		if found.node != "" && countInTerm(latest, found.term) > len(targets)/2 {
+			break // a majority is in the leader's term: no other answer can be better
 		}
 	}
 	return found
+}
+
+type statusReply struct {
+	node   string
+	status *wire.NodeStatus // nil: the call has failed
+}
+
+// askRepeatedly sends the status of a replica to replies, until a call fails or ctx ends.
+func askRepeatedly(ctx context.Context, t kv.Target, replies chan<- statusReply) {
+	for again := true; again; {
+		reply := statusReply{node: t.Node}
+		if status, err := t.Admin.Status(ctx); err == nil {
+			reply.status = &status
+		}
+		select {
+		case replies <- reply:
+		case <-ctx.Done():
+		}
+		again = reply.status != nil && await.Sleep(ctx, askAgainAfter)
+	}
+}
+
+func countInTerm(statuses map[string]*wire.NodeStatus, term uint64) (count int) {
+	for _, status := range statuses {
+		if status != nil && status.Term == term {
+			count++
+		}
+	}
+	return count
 }
 
 // local returns the leader of a shard as known to this node's replica, which is the fastest source.
@@ -152,6 +187,12 @@ func (l *Leaders) local(shard wire.Shard) string {
 		return local.Local.Leader()
 	}
 	return ""
+}
+
+// isLate reports whether this node's replica has not heard from the shard's leader for a while.
+func (l *Leaders) isLate(shard wire.Shard) bool {
+	local, ok := l.dir.Local(shard)
+	return ok && local.Local.LeaderIsLate()
 }
 
 // changed returns a channel that is closed when this node's replica learns of a different leader of

@@ -13,7 +13,10 @@ import (
 
 // readOptions change the order in which a read tries the replicas.
 type readOptions struct {
-	spread      bool // the read needs no leader, so successive reads start at different replicas
+	spread bool // the read needs no leader, so successive reads start at different replicas
+	// needsLeader is true for a linearizable read of one key. Only such a read shows whether the
+	// shard has a leader, so only such a read affects the circuit breaker.
+	needsLeader bool
 	localFailed bool // the local replica has just failed to answer: leave it out of the first pass
 }
 
@@ -33,7 +36,13 @@ func (s *Shards) readOnce(ctx context.Context, shard wire.Shard, try kv.Attempt)
 
 // readWith is Read with options.
 func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions, try kv.Attempt) error {
-	wait := s.newBackoff()
+	wait, waiter := s.newBackoff(), &waiter{breakers: &s.breakers, shard: shard}
+	defer waiter.end()
+	if opt.needsLeader {
+		if err := waiter.admit(); err != nil {
+			return err
+		}
+	}
 	for pass := 0; ; pass++ {
 		news := s.leaders.changed(shard) // get the channel before the pass, so that no change is missed
 		order := s.readOrder(shard, opt.spread)
@@ -42,6 +51,9 @@ func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions
 		}
 		reached, last := s.tryInOrder(ctx, shard, order, try)
 		if last == nil && reached {
+			if opt.needsLeader {
+				waiter.noteLeader()
+			}
 			return nil
 		}
 		if last != nil && !canRetryRead(last) {
@@ -50,7 +62,11 @@ func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions
 		if !reached {
 			s.leaders.querySeeds(ctx)
 		}
-		if err := wait.Pause(ctx, news); err != nil {
+		isTripped := s.breakers.isOpen(shard)
+		if opt.needsLeader {
+			isTripped = waiter.noteNoLeader() != nil
+		}
+		if isTripped || wait.Pause(ctx, news) != nil {
 			return s.gaveUpError(shard, last)
 		}
 	}

@@ -20,6 +20,7 @@ type Shards struct {
 	leaders      *Leaders
 	hangs        hangDetector
 	unresponsive unresponsiveNodes
+	breakers     breakers
 	zone         string        // see Config
 	nextReplica  atomic.Uint32 // spreads reads that any replica may answer
 
@@ -34,6 +35,7 @@ func newShards(cfg Config, dir *Directory, leaders *Leaders, countWait func()) *
 		leaderWait: cfg.LeaderWait, readAttempt: cfg.ReadAttempt, waiting: cfg.Waiting, countWait: countWait,
 	}
 	s.unresponsive.init()
+	s.breakers.leaders, s.breakers.leaderWait = leaders, cfg.LeaderWait
 	return s
 }
 
@@ -84,6 +86,9 @@ func (s *Shards) gaveUpError(shard wire.Shard, last error) error {
 // reach the former leader but other replicas have answered since, the reason is that nobody leads,
 // and not that the shard is unreachable.
 func (s *Shards) noLeader(w *writeRetry) error {
+	if w.tripped != nil {
+		return w.tripped
+	}
 	var noReply *kv.TransportError
 	if errors.As(w.last, &noReply) && w.reached {
 		return wire.Errorf(wire.CodeNoLeader,

@@ -22,13 +22,14 @@ type stubCluster struct {
 	t          *testing.T
 	n0, n1, n2 *stubReplica
 
-	mu          sync.Mutex // guards all below, and the replicas
-	replicas    map[string]*stubReplica
-	table       wire.Table // that all nodes pass on
-	tableCalls  int
-	local       *stubReplica // the one in the router's process, if any
-	localLeader string
-	leaderNews  chan struct{}
+	mu           sync.Mutex // guards all below, and the replicas
+	replicas     map[string]*stubReplica
+	table        wire.Table // that all nodes pass on
+	tableCalls   int
+	local        *stubReplica // the one in the router's process, if any
+	localLeader  string
+	isLeaderLate bool
+	leaderNews   chan struct{}
 }
 
 type stubReplica struct {
@@ -76,6 +77,7 @@ func (c *stubCluster) elect(leader *stubReplica) {
 		r.status.Term++
 	}
 	leader.status.Role, c.localLeader = "leader", leader.status.Node
+	c.isLeaderLate = false
 	close(c.leaderNews)
 	c.leaderNews = make(chan struct{})
 }
@@ -140,8 +142,10 @@ func (r *stubReplica) Table(ctx context.Context, _ uint64, _ time.Duration) (wir
 	return wire.Table{}, isDown(ctx)
 }
 
-func (r *stubReplica) HasCaughtUp() bool { return !r.isStarting }
-func (r *stubReplica) Leader() string    { return locked(r.cluster, &r.cluster.localLeader) }
+func (r *stubReplica) HasCaughtUp() bool  { return !r.isStarting }
+func (r *stubReplica) Leader() string     { return locked(r.cluster, &r.cluster.localLeader) }
+func (r *stubReplica) LeaderIsLate() bool { return locked(r.cluster, &r.cluster.isLeaderLate) }
+
 func (r *stubReplica) LeaderChanged() <-chan struct{} {
 	return locked(r.cluster, &r.cluster.leaderNews)
 }

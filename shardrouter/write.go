@@ -12,9 +12,15 @@ import (
 )
 
 // Write executes a write at the shard's leader. It retries only after proof that the previous
-// attempt had no effect; see afterWrite. While there is no leader, it waits for one.
+// attempt had no effect; see afterWrite. While there is no leader, it waits for one, unless the
+// shard's circuit breaker is open.
 func (s *Shards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	retry := &writeRetry{dir: s.dir, leaders: s.leaders, shard: shard, wait: s.newBackoff(), refusedBy: refusedBy{}}
+	retry.waiter = waiter{breakers: &s.breakers, shard: shard}
+	if err := retry.waiter.admit(); err != nil {
+		return err
+	}
+	defer retry.waiter.end()
 	for {
 		to, term, err := retry.nextLeader(ctx)
 		if err != nil {
@@ -24,6 +30,7 @@ func (s *Shards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) er
 		s.unresponsive.note(to.Node, err)
 		switch afterWrite(err) {
 		case writeDone:
+			retry.waiter.noteLeader()
 			if err == nil {
 				s.leaders.Learn(shard, to.Node)
 			}
@@ -101,6 +108,8 @@ type writeRetry struct {
 	refusedBy refusedBy
 	refusals  int   // number of refusals by other nodes
 	last      error // the last attempt's; nil before the first attempt has failed
+	waiter    waiter
+	tripped   error // set if the shard's circuit breaker has ended the wait
 }
 
 // refusedBy has the nodes that refused a write or could not be reached, each with the term in which
@@ -136,7 +145,13 @@ func (w *writeRetry) prepareRetry(ctx context.Context, to kv.Target, term uint64
 //  1. the leader that the local replica knows, if it belongs to the shard
 //  2. the leader that earlier replies named
 //  3. the leader that is found by asking all replicas, see awaitLeader
+//
+// If the leader may be frozen, nextLeader begins with the third step. A write that is sent to a
+// frozen node has an unknown outcome, and ends only when that node is found to hang.
 func (w *writeRetry) nextLeader(ctx context.Context) (to kv.Target, term uint64, err error) {
+	if w.leaders.isLate(w.shard) {
+		return w.awaitLeader(ctx)
+	}
 	if to, ok := w.unlessRefused(w.leaders.local(w.shard)); ok {
 		return to, 0, nil
 	}
@@ -151,7 +166,7 @@ func (w *writeRetry) nextLeader(ctx context.Context) (to kv.Target, term uint64,
 func (w *writeRetry) awaitLeader(ctx context.Context) (to kv.Target, term uint64, err error) {
 	for {
 		news := w.leaders.changed(w.shard) // get the channel before reading the leader, so that no change is missed
-		if to, ok := w.unlessRefused(w.leaders.local(w.shard)); ok {
+		if to, ok := w.unlessRefused(w.leaders.local(w.shard)); ok && !w.leaders.isLate(w.shard) {
 			return to, 0, nil
 		}
 		found := w.leaders.find(ctx, w.shard, news)
@@ -161,6 +176,11 @@ func (w *writeRetry) awaitLeader(ctx context.Context) (to kv.Target, term uint64
 		w.reached = w.reached || found.reached
 		if !found.reached {
 			w.leaders.querySeeds(ctx)
+		}
+		if found.node == "" {
+			if w.tripped = w.waiter.noteNoLeader(); w.tripped != nil {
+				return kv.Target{}, 0, w.tripped
+			}
 		}
 		if err := w.wait.Pause(ctx, news); err != nil {
 			return kv.Target{}, 0, err

@@ -72,6 +72,9 @@ func TestSchedulesOfKnownBugsFail(t *testing.T) {
 				t.Errorf("the run lacks the failure %+v; it has %v", *s.KnownFailure, failures)
 			}
 			for _, f := range failures {
+				if f.Oracle == s.KnownFailure.Fixed {
+					t.Errorf("a bug that was fixed is back: %v", f)
+				}
 				if !slices.Contains(oraclesOfShortages, f.Oracle) {
 					t.Errorf("a shortage cannot explain this failure: %v", f)
 				}

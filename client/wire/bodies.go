@@ -193,6 +193,7 @@ type NodeReport struct {
 	// NotReady lists the reasons for not being ready that concern the whole node, such as an
 	// expired certificate.
 	NotReady []string `json:"not_ready,omitempty"`
+	Symptoms Symptoms `json:"symptoms,omitzero"`
 }
 
 // PathNewReplica is where a node is asked on its peer port to make a replica.
@@ -275,8 +276,11 @@ type NodeStatus struct {
 	// HandoverSeconds is how long writes to the shard's keys were blocked during the split that
 	// created the shard. Only the shard's first leader reports it.
 	HandoverSeconds float64 `json:"handover_seconds,omitempty"`
-	// SnapshotTransfers are the snapshots that this replica is sending, as the leader.
-	SnapshotTransfers []SnapshotTransfer `json:"snapshot_transfers,omitempty"`
+	// Followers is reported only by a leader. It omits members that have not answered in this term.
+	Followers []Follower `json:"followers,omitempty"`
+	// CommitWaitSeconds is reported only by a leader. It is a lower bound on how long its oldest
+	// uncommitted entry has waited for a majority.
+	CommitWaitSeconds float64 `json:"commit_wait_seconds,omitempty"`
 	// SlowLinks lists the nodes that this replica avoids as leaders, because their network links
 	// were very slow.
 	SlowLinks []string `json:"slow_links,omitempty"`
@@ -303,11 +307,34 @@ type NodeStatus struct {
 	APIAddress string    `json:"api_address"`
 }
 
-// SnapshotTransfer is a snapshot that is being sent. It ends when the other replica has loaded it.
-type SnapshotTransfer struct {
-	To        string `json:"to"` // a ReplicaID
-	SentBytes int64  `json:"sent_bytes"`
-	Bytes     int64  `json:"bytes"`
+// Follower returns the element of Followers for the member with the given ReplicaID.
+func (s NodeStatus) Follower(id string) (f Follower, found bool) {
+	for _, f := range s.Followers {
+		if f.ID == id {
+			return f, true
+		}
+	}
+	return Follower{}, false
+}
+
+// Follower says how far a voter or learner is behind its leader.
+type Follower struct {
+	ID string `json:"id"` // a ReplicaID
+	// LagBytes is about how much of the committed log and of a snapshot in transit the follower
+	// lacks. LagSeconds is the time that these bytes need at the follower's recent rate.
+	LagBytes   uint64  `json:"lag_bytes"`
+	LagSeconds float64 `json:"lag_seconds"`
+	// ReceiveRate and WriteRate are the bytes per second that the follower has recently received,
+	// and that the shard has added to its log. They are set once the follower has been behind for
+	// 10 s.
+	ReceiveRate float64 `json:"receive_rate,omitempty"`
+	WriteRate   float64 `json:"write_rate,omitempty"`
+	// SnapshotBytes is the size of a snapshot in transit, until the follower has loaded it.
+	SnapshotBytes     int64 `json:"snapshot_bytes,omitempty"`
+	SnapshotSentBytes int64 `json:"snapshot_sent_bytes,omitempty"`
+	// Copies is how many snapshots the leader has begun to send since the follower was last up to
+	// date.
+	Copies int `json:"copies,omitempty"`
 }
 
 // ClusterStatus is the reply of GET /v1/cluster.
@@ -315,6 +342,8 @@ type ClusterStatus struct {
 	Table  Table         `json:"table"`
 	Nodes  []NodeState   `json:"nodes"` // one for each node in the slot table
 	Shards []ShardStatus `json:"shards"`
+	// Symptoms has an element for each node that answered, and for the router that was asked.
+	Symptoms []Symptoms `json:"symptoms,omitempty"`
 }
 
 // NodeState says whether a node answers. Joined is true if the node has opened its replicas.

@@ -1990,17 +1990,23 @@ components:
         over_writer_share: {type: array, items: {type: string}, description: 'The tokens whose writes got too-many-writers in the last minute. The empty name stands for clients without a stored token'}
         over_idempotency_share: {type: array, items: {type: string}, description: 'The same for idempotency-store-full'}
         slow_links: {type: array, items: {type: string}, description: 'The nodes that this replica avoids as leaders because their network links were very slow'}
-        snapshot_transfers:
+        commit_wait_seconds: {type: number, description: 'How long the oldest uncommitted entry has waited for a majority, at least. Only a leader reports this'}
+        followers:
           type: array
-          description: The snapshots that this replica is sending, as the leader
+          description: How far each member is behind. Only a leader reports this, and omits members that have not answered in its term
           items:
             type: object
             additionalProperties: false
-            required: [to, sent_bytes, bytes]
+            required: [id, lag_bytes, lag_seconds]
             properties:
-              to: {type: string, description: 'The replica_id of the receiver'}
-              sent_bytes: {type: integer}
-              bytes: {type: integer}
+              id: {type: string, description: 'The replica_id of the member'}
+              lag_bytes: {type: integer, description: 'About how much of the committed log and of a snapshot in transit the member lacks'}
+              lag_seconds: {type: number, description: 'The time that lag_bytes need at the recent rate'}
+              receive_rate: {type: number, description: 'Bytes per second that the member has received. Set once it has been behind for 10 s'}
+              write_rate: {type: number, description: 'Bytes per second that the shard has added to its log in the same time'}
+              snapshot_bytes: {type: integer, description: 'The size of a snapshot in transit, until the member has loaded it'}
+              snapshot_sent_bytes: {type: integer}
+              copies: {type: integer, description: 'How many snapshots the leader has begun to send since the member was last up to date'}
         operations: {type: integer, description: 'The number of reads and writes that this replica has received since it was opened'}
     ReplicaStatus:
       type: object
@@ -2045,6 +2051,35 @@ components:
         shards:
           type: array
           items: {$ref: '#/components/schemas/ShardStatus'}
+        symptoms:
+          type: array
+          description: What each node that answered, and the router that was asked, have observed of their own work
+          items: {$ref: '#/components/schemas/Symptoms'}
+    Symptoms:
+      type: object
+      additionalProperties: false
+      required: [server]
+      properties:
+        server: {type: string, description: 'The name of the node or router'}
+        requests:
+          type: array
+          description: The requests of the last 10 s, by shard and kind
+          items:
+            type: object
+            additionalProperties: false
+            required: [kind, requests]
+            properties:
+              shard: {type: integer, description: 'Omitted for requests that concern several shards'}
+              kind: {type: string, description: 'read, write, delete, transaction, batch or listing'}
+              requests: {type: integer}
+              failed: {type: integer, description: 'The requests that got the status 429, or 500 and above'}
+              code: {type: string, description: 'The code of the last failure'}
+              detail: {type: string, description: 'The detail of the last failure'}
+              failing_seconds: {type: number, description: 'For how long failures have recurred with gaps of at most 10 s'}
+        relayed_nodes: {type: array, items: {type: string}, description: 'The nodes that the server reaches only through a third node'}
+        backup_age_seconds: {type: number, description: 'How long ago the server last sent a backup to its end. Omitted if it has sent none since its start'}
+        failed_backup_age_seconds: {type: number, description: 'The same for the last backup that failed'}
+        backup_error: {type: string, description: 'Why that backup failed'}
     TransferRequest:
       type: object
       additionalProperties: false

@@ -149,23 +149,18 @@ func printNode(out io.Writer, n *diagnosis.Node) {
 
 func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 	var names []string
-	var commit, behind, keys uint64
+	var keys uint64
 	up := 0
 	for _, replica := range shard.Replicas {
 		names = append(names, replica.ID)
 		if replica.Status != nil {
 			up++
-			commit, keys = max(commit, replica.Status.CommitIndex), max(keys, replica.Status.Keys)
-		}
-	}
-	for _, replica := range shard.Replicas {
-		if s := replica.Status; s != nil {
-			behind = max(behind, commit-min(commit, s.AppliedIndex))
+			keys = max(keys, replica.Status.Keys)
 		}
 	}
 	slices.Sort(names) // not the order in which they became members
-	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"),
-		strings.Join(names, " "), up, len(names), behind, keys,
+	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%s\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"),
+		strings.Join(names, " "), up, len(names), diagnosis.LagOf(shard).Round(time.Second), keys,
 		percentText(float64(shard.Slots)/float64(max(allSlots, 1))))
 }
 

@@ -30,6 +30,7 @@ func statusOfNodes(nodes, shards int) wire.ClusterStatus {
 				Member: wire.Member{ID: name, APIAddress: name + ":8080"},
 				Status: &wire.NodeStatus{
 					Node:         name,
+					ReplicaID:    name,
 					Shard:        s.Shard,
 					Role:         role,
 					CommitIndex:  100,
@@ -64,7 +65,7 @@ func silence(status *wire.ClusterStatus, node int) {
 func TestClusterStatusShowsNodesShardsAndProblems(t *testing.T) {
 	status := statusOfNodes(4, 3)
 	silence(&status, 3)
-	status.Shards[0].Replicas[1].Status.AppliedIndex = 93
+	status.Shards[0].Replicas[0].Status.Followers = []wire.Follower{{ID: "n2", LagBytes: 4 << 20, LagSeconds: 7}}
 	var out strings.Builder
 	err := printStatus(&out, commandLine{}, status, wire.PlacementPlan{})
 	want := `cluster c: 4 nodes, 3 shards, slot function last-byte
@@ -77,9 +78,9 @@ n3    yes        3         1      1200  3.0MiB of 1.0GiB  ok    v1       n3:8080
 n4    no answer  2         -      -     -                 -     -        n4:8080
 
 SHARD  LEADER  REPLICAS  UP      LAG  KEYS  SLOTS
-0      n1      n1 n2 n3  3 of 3  7    400   33 %
-1      n2      n2 n3 n4  2 of 3  0    400   33 %
-2      n3      n1 n3 n4  2 of 3  0    400   33 %
+0      n1      n1 n2 n3  3 of 3  7s   400   33 %
+1      n2      n2 n3 n4  2 of 3  0s   400   33 %
+2      n3      n1 n3 n4  2 of 3  0s   400   33 %
 
 node n4 does not answer: start it, or repair the network (connection refused)
 `

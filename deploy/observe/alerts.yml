@@ -5,6 +5,26 @@ groups:
       - alert: ShardWithoutLeader
         expr: sum by (shard) (kvorum_leader) < 1
         for: 10s
+      - alert: RequestsFail
+        expr: >
+          sum by (shard, kind) (rate(kvorum_shard_requests_total{result="failed"}[1m]))
+          / sum by (shard, kind) (rate(kvorum_shard_requests_total[1m])) >= 0.05
+        for: 1m
+      - alert: WritesWaitForCommit
+        expr: kvorum_commit_wait_seconds >= 5
+      - alert: FollowerLags
+        expr: kvorum_voter_lag_seconds >= 10
+        for: 1m
+      - alert: CopyStartsAgain
+        expr: kvorum_follower_copies >= 3
+      - alert: LinkBroken
+        expr: kvorum_relayed_nodes > 0
+        for: 1m
+      - alert: BackupFailed
+        expr: max(kvorum_backup_timestamp_seconds{result="failed"}) > max(kvorum_backup_timestamp_seconds{result="ok"})
+      # A node forgets its backups when it restarts, but Prometheus does not.
+      - alert: BackupIsOld
+        expr: time() - max(max_over_time(kvorum_backup_timestamp_seconds{result="ok"}[30d]) > 0) > 48 * 3600
       - alert: NodeDown
         expr: up == 0
         for: 1m

@@ -27,7 +27,7 @@ func importRules() map[string]importRule {
 		"internal/archive":           {[]string{"client/wire"}, none},
 		"internal/network":           {none, none},
 		"internal/access":            {none, none},
-		"internal/diagnosis":         {[]string{"client/wire"}, none},
+		"internal/diagnosis":         {[]string{"internal/kv", "client/wire"}, none},
 		"internal/console":           {none, none},
 		"internal/placement":         {[]string{"client/wire"}, none},
 		"store":                      {[]string{"client/wire"}, []string{"github.com/zeebo/xxh3"}},
@@ -44,7 +44,7 @@ func importRules() map[string]importRule {
 		"replica/controller": {
 			[]string{
 				"replica/internal/highwater", "replica/internal/journal", "internal/kv", "internal/await",
-				"replica/raftguard", "replica/raftstore", "store", "internal/peer", "client/wire",
+				"replica/raftguard", "replica/raftstore", "store", "internal/peer", "internal/network", "client/wire",
 			},
 			[]string{
 				"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/prometheus/client_golang",
@@ -59,7 +59,10 @@ func importRules() map[string]importRule {
 		},
 		"internal/await": {none, none},
 		"replica/rpc": {
-			[]string{"internal/budget", "internal/httpio", "internal/kv", "internal/peer", "store", "client/wire"},
+			[]string{
+				"internal/await", "internal/budget", "internal/httpio", "internal/kv", "internal/peer", "store",
+				"client/wire",
+			},
 			[]string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"},
 		},
 		"shardrouter": {
@@ -86,7 +89,8 @@ func importRules() map[string]importRule {
 		"internal/httpapi": {
 			[]string{
 				"internal/manager", "internal/archive", "internal/backup", "internal/access", "internal/auth",
-				"internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "client/wire",
+				"internal/budget", "internal/console", "internal/httpio", "internal/kv", "internal/symptoms", "store",
+				"client/wire",
 			},
 			[]string{"github.com/gorilla/mux", "github.com/prometheus"},
 		},
@@ -97,7 +101,7 @@ func importRules() map[string]importRule {
 				"internal/await", "internal/backup", "internal/history", "internal/httpapi", "internal/kv",
 				"internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica",
 				"replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store",
-				"internal/peer", "internal/network", "client/wire",
+				"internal/peer", "internal/network", "internal/symptoms", "client/wire",
 			},
 			[]string{"github.com/prometheus/client_golang", "github.com/prometheus/client_model", "golang.org/x/sys"},
 		},
@@ -106,6 +110,7 @@ func importRules() map[string]importRule {
 		"client":                {[]string{"client/wire"}, none},
 		"embedded":              {[]string{"client", "internal/access", "internal/network", "internal/node"}, none},
 		"kvorumtest":            {[]string{"client", "embedded"}, none},
+		"internal/symptoms":     {[]string{"client/wire"}, []string{"github.com/prometheus/client_golang"}},
 		"internal/history":      {[]string{"internal/await", "internal/kv"}, none},
 		// on top of what every client can do
 		"internal/bulk": {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"io"
 	"time"
 
@@ -43,8 +44,8 @@ func headerOf(table wire.Table, dumps []dump, withTokens bool) archive.Header {
 }
 
 // WriteArchive writes the backup, using archive.WriterBytes of memory. If a shard fails, the last
-// line of the archive reports that. Rows are taken from the dumps in turn, because a node that is
-// sending rows gives up if none are read for a long time.
+// line of the archive reports that, and so does the error. Rows are taken from the dumps in turn,
+// because a node that is sending rows gives up if none are read for a long time.
 func (b *Backup) WriteArchive(to io.Writer, withTokens bool) error {
 	out, err := archive.NewWriter(to, headerOf(b.table, b.dumps, withTokens))
 	if err != nil {
@@ -58,7 +59,7 @@ func (b *Backup) WriteArchive(to io.Writer, withTokens bool) error {
 			}
 			entry, more, err := d.rows.Next()
 			if err != nil {
-				return out.Fail(d.problem(err))
+				return errors.Join(err, out.Fail(d.problem(err)))
 			}
 			if !more {
 				d.ended = true

@@ -66,9 +66,13 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 			failedNodes[i].Remedies = nil
 		}
 	}
-	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table),
-		ofLeaderZone(status.Table), ofMemory(nodes), ofShares(status), ofSmallDisks(nodes, plan), ofKeys(status),
-		ofJoin(plan), ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
+	all := slices.Concat(noLeaders, failedNodes, ofReplication(status, nodes), OfSymptoms(status.Symptoms),
+		ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table), ofLeaderZone(status.Table),
+		ofMemory(nodes), ofShares(status), ofSmallDisks(nodes, plan), ofKeys(status), ofJoin(plan),
+		ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
+	isFailure := func(f Finding) bool { return f.Severity == Failure }
+	failures := slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return !isFailure(f) })
+	return append(failures, slices.DeleteFunc(all, isFailure)...)
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Finding) {

@@ -9,15 +9,17 @@ import (
 )
 
 // Survival says in one sentence which failures all shards would currently survive. Only voters that
-// answer are counted. It returns "" if a shard has already lost its majority, because the findings
-// report that.
+// answer and keep up are counted. It returns "" if a shard has already lost its majority, because
+// the findings report that.
 func Survival(status wire.ClusterStatus) string {
 	spare, more := len(status.Table.Nodes), ""
 	for _, shard := range status.Shards {
 		up := len(votersOf(shard, answers))
-		if spare = min(spare, up-majority(shard)); up < len(shard.Replicas) {
+		if up < len(shard.Replicas) {
 			more = "more "
 		}
+		current := len(votersOf(shard, func(voter wire.ReplicaStatus) bool { return keepsUp(shard, voter) }))
+		spare = min(spare, up-majority(shard), max(current-majority(shard), 0))
 	}
 	if spare < 0 || len(status.Shards) == 0 {
 		return ""
@@ -25,7 +27,7 @@ func Survival(status wire.ClusterStatus) string {
 	nodes := "any " + counted(spare, more+"node")
 	zones := votingZones(status.Table)
 	vital := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
-		return len(stoppedWithout(status, zone, answers)) == 0
+		return len(stoppedWithout(status, zone, keepsUp)) == 0
 	})
 	switch {
 	case spare == 0:
@@ -46,6 +48,7 @@ func Survival(status wire.ClusterStatus) string {
 // refuses some puts.
 func ServesAllKeys(status wire.ClusterStatus) bool {
 	return len(status.Shards) > 0 && len(status.Table.Splits) == 0 && len(ofMemory(Nodes(status))) == 0 &&
+		len(ofRequests(status.Symptoms)) == 0 &&
 		!slices.ContainsFunc(status.Shards, func(shard wire.ShardStatus) bool { return !serves(shard) })
 }
 
@@ -91,10 +94,10 @@ func zoneName(zone string) string {
 // stoppedWithout lists the shards that would have no majority if a zone failed. Only voters for
 // which counts returns true are considered.
 func stoppedWithout(
-	status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool,
+	status wire.ClusterStatus, zone string, counts func(wire.ShardStatus, wire.ReplicaStatus) bool,
 ) (shards []wire.Shard) {
-	remains := func(r wire.ReplicaStatus) bool { return counts(r) && status.Table.ZoneOf(r.ID) != zone }
 	for _, shard := range status.Shards {
+		remains := func(r wire.ReplicaStatus) bool { return counts(shard, r) && status.Table.ZoneOf(r.ID) != zone }
 		if len(shard.Replicas) > 0 && len(votersOf(shard, remains)) < majority(shard) {
 			shards = append(shards, shard.Shard)
 		}
@@ -114,8 +117,9 @@ func ofZones(status wire.ClusterStatus) (all []Finding) {
 	if len(zones) == 2 {
 		advice = "add a voting node in a third zone"
 	}
+	everyVoter := func(wire.ShardStatus, wire.ReplicaStatus) bool { return true }
 	for _, zone := range zones {
-		if shards := stoppedWithout(status, zone, func(wire.ReplicaStatus) bool { return true }); len(shards) > 0 {
+		if shards := stoppedWithout(status, zone, everyVoter); len(shards) > 0 {
 			text := fmt.Sprintf("the loss of %s would stop %s: %s", zoneName(zone), ShardList(shards), advice)
 			all = append(all, Finding{ID: "zone/" + zone, Severity: Warning, Text: text})
 		}

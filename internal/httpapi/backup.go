@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/backup"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/symptoms"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -18,6 +20,7 @@ type backupHandlers struct {
 	auth        *auth.Authorizer
 	budget      *budget.Budget
 	bodies      jsonBodies
+	symptoms    *symptoms.Recorder
 }
 
 func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
@@ -29,6 +32,15 @@ func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
+	err = h.send(w, req, partial)
+	// A partial backup is for emergencies, and must not count as a good backup.
+	if req.Method != http.MethodHead && !partial {
+		h.symptoms.NoteBackup(err)
+	}
+	return err
+}
+
+func (h backupHandlers) send(w http.ResponseWriter, req *http.Request, partial bool) error {
 	held := h.budget.Holder()
 	defer held.Close()
 	if err := httpio.TakeMemory(held, archive.WriterBytes); err != nil {
@@ -45,10 +57,14 @@ func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
 	if req.Method == http.MethodHead {
 		return nil
 	}
-	// Ignore the error, because the reply has begun and the error can no longer be reported.
-	_ = httpio.SendBody(w, -1, func(out io.Writer) error {
-		return taken.WriteArchive(out, h.auth.MaySeeTokens(req.Context()))
+	var incomplete error
+	err = httpio.SendBody(w, -1, func(out io.Writer) error {
+		incomplete = taken.WriteArchive(out, h.auth.MaySeeTokens(req.Context()))
+		return nil // the last line of the archive tells the client
 	})
+	if err = cmp.Or(incomplete, err); err != nil {
+		return afterReplyBegan{err}
+	}
 	return nil
 }
 

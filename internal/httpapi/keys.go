@@ -18,6 +18,7 @@ type keyHandlers struct {
 	budget   *budget.Budget
 	maxValue int64
 	metrics  *metrics
+	record   requestRecord
 	streams  httpio.StreamPool // pooled, because a new buffer for each batch would create much garbage
 }
 
@@ -51,6 +52,7 @@ func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
 		defer reply.Body.Close()
 	}
 	h.metrics.countKey(req.Operation, reply.Outcome, reply.Code, start)
+	h.record.noteKey(&req, start, reply.Code, reply.Detail)
 	if writeReply(w, &req, &reply) != nil && reply.Body != nil {
 		// Abort the connection. The reply has a Content-Length, so the client can tell that the
 		// value is incomplete.
@@ -100,6 +102,11 @@ func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error
 	defer h.streams.Put(out)
 	for i := range items {
 		line, code := lines.next(i, &items[i].Request, results)
+		if line.Problem == nil {
+			h.record.noteKey(&items[i].Request, start, "", "")
+		} else if code != wire.CodeSendAlone {
+			h.record.noteKey(&items[i].Request, start, code, line.Problem.Detail)
+		}
 		if !o.Auto {
 			h.metrics.observe(time.Since(start))
 		} else if code != wire.CodeSendAlone { // such an operation is counted when the client resends it on its own

@@ -68,12 +68,14 @@ type route struct {
 // routes lists all operations. If several routes have the same path, the last of them also receives
 // the requests whose method none of them supports.
 func (s *Server) routes() []route {
-	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics, httpio.StreamPool{}}
+	keys := &keyHandlers{
+		s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics, s.record, httpio.StreamPool{},
+	}
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
 	transactions := transactionHandlers{s.cfg.Service, s.cfg.Budget, s.cfg.MaxValueBytes}
 	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, &keys.streams}
 	watch := watchHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.metrics.watches, s.stopping}
-	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies}
+	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies, s.cfg.Symptoms}
 	status := statusHandlers{s.cfg.Manager, s.cfg.Service, s.cfg.Auth, s.cfg.RequestTimeout, s.stopping}
 	cluster := clusterHandlers{s.cfg.Manager, s.bodies}
 	health := healthHandlers{s.cfg.Health, s.cfg.Node}

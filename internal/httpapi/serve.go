@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -50,6 +51,7 @@ func (s *Server) serve(r *route, w http.ResponseWriter, req *http.Request) {
 	}
 	if !r.uncounted {
 		s.metrics.countOther(r.operation, nil, start)
+		s.record.noteRoute(r.operation, req, start, nil)
 	}
 	if rest != nil {
 		rest()
@@ -94,6 +96,11 @@ func (s *Server) call(r *route, w http.ResponseWriter, req *http.Request) (rest 
 	return nil, r.handle(w, req)
 }
 
+// afterReplyBegan marks an error that must be counted, but can no longer be sent.
+type afterReplyBegan struct{ error }
+
+func (e afterReplyBegan) Unwrap() error { return e.error }
+
 // fail sends an error as its problem body, and counts and logs it.
 func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string, err error, start time.Time) {
 	failed := wire.AsError(err)
@@ -112,6 +119,10 @@ func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string
 		}
 	}
 	s.metrics.countOther(operation, failed, start)
+	s.record.noteRoute(operation, req, start, failed)
+	if _, hasBegun := errors.AsType[afterReplyBegan](err); hasBegun {
+		return
+	}
 	if wire.Codes[failed.Code].Status >= http.StatusInternalServerError && failed.Code != wire.CodeNotImplemented {
 		s.cfg.Logger.Info("request failed",
 			"request", w.Header().Get(wire.HeaderRequestID), "method", req.Method, "operation", operation,

@@ -14,19 +14,22 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/symptoms"
 )
 
 type noCluster struct{}
 
-func (noCluster) ClusterID() string { return "" }
+func (noCluster) ClusterID() string    { return "" }
+func (noCluster) Routing() *kv.Routing { return new(kv.Routing) }
 
 // The budget is too small for any body: a handler that takes memory first would answer 429.
 func TestCallerIsRefusedBeforeItsBodyIsRead(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	secured := auth.New(auth.Config{AdminTokens: []string{"admin"}}, nil, log)
 	s := New(Config{
-		Observe: func(time.Duration) {},
-		Auth:    secured, Service: secured.Wrap(nil), Cluster: noCluster{},
+		Observe: func(time.Duration) {}, Symptoms: symptoms.New(),
+		Auth: secured, Service: secured.Wrap(nil), Cluster: noCluster{},
 		MaxRequests: 1, Budget: budget.New(1), Registerer: prometheus.NewRegistry(), Logger: log,
 	})
 	for _, r := range s.routes() {

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/manager"
+	"github.com/kvorum/kvorum/internal/symptoms"
 )
 
 // Config describes a Server. Only the fields for host names and Gatherer are optional.
@@ -43,13 +44,15 @@ type Config struct {
 	Registerer prometheus.Registerer
 	Gatherer   prometheus.Gatherer      // behind /metrics
 	Observe    func(took time.Duration) // is called for each operation on keys
+	Symptoms   *symptoms.Recorder
 	Logger     *slog.Logger
 }
 
-// Cluster says which cluster a server belongs to.
+// Cluster says which cluster a server belongs to, and which shards it has.
 type Cluster interface {
 	// ClusterID is "" while the cluster is not known. After that it does not change.
 	ClusterID() string
+	Routing() *kv.Routing
 }
 
 // Server is the http.Handler of the public API.
@@ -62,6 +65,7 @@ type Server struct {
 	limiter *httpio.Limiter
 	ids     *httpio.RequestIDs
 	metrics *metrics
+	record  requestRecord
 	bodies  jsonBodies
 	audit   auditLog
 
@@ -84,7 +88,7 @@ func New(cfg Config) *Server {
 	// origin.
 	s.origins, _ = newOriginRule(cfg.AllowedHosts)
 	s.stopping, s.stop = context.WithCancel(context.Background())
-	s.metrics = newMetrics(cfg, s.limiter)
+	s.metrics, s.record = newMetrics(cfg, s.limiter), requestRecord{cfg.Symptoms, cfg.Cluster}
 	s.mux = s.newMux(s.routes())
 	return s
 }

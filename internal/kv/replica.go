@@ -64,6 +64,9 @@ type PendingWrite interface {
 type LocalReplica interface {
 	// Leader is the node that leads the shard; "" if none is known.
 	Leader() string
+	// LeaderIsLate reports whether an election is under way, or the leader has been silent for so
+	// long that it may soon be replaced.
+	LeaderIsLate() bool
 	// LeaderChanged returns a channel that is closed when the result of Leader changes.
 	LeaderChanged() <-chan struct{}
 	// HasCaughtUp reports whether the replica has caught up with the log since its start.

@@ -2,6 +2,8 @@ package manager
 
 import (
 	"context"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -19,6 +21,8 @@ type Agent struct {
 	started  time.Time
 	notReady func() []string
 	history  func() []kv.Sample
+	symptoms func() wire.Symptoms
+	log      *slog.Logger
 	findings diagnosis.Ages // how long each problem of this node and its replicas has existed
 }
 
@@ -26,6 +30,7 @@ type Agent struct {
 func (a *Agent) Report(ctx context.Context) (wire.NodeReport, error) {
 	report := a.host.Describe(a.dir.Routing().Table, a.dir.Self())
 	report.Started, report.NotReady, report.Replicas = a.started, a.notReady(), a.replicas(ctx)
+	report.Symptoms = a.symptoms()
 	return report, nil
 }
 
@@ -68,14 +73,37 @@ const findingInterval = 5 * time.Second
 // findingsLoop periodically checks this node for problems and records when each problem began. It
 // runs until ctx ends.
 func (a *Agent) findingsLoop(ctx context.Context) {
+	var logged []string // IDs of findings
 	for ; ctx.Err() == nil; await.Sleep(ctx, findingInterval) {
-		a.findings.Note(a.findingIDs(ctx), time.Now())
+		replicas := a.replicas(ctx)
+		logged = a.logFindings(replicas, logged)
+		a.findings.Note(a.findingIDs(replicas), time.Now())
 	}
 }
 
-func (a *Agent) findingIDs(ctx context.Context) (ids []string) {
+// logFindings logs the symptoms that have appeared or ended since the last call, in the words of
+// the status. logged is the result of the last call. Other findings are logged where they arise.
+func (a *Agent) logFindings(replicas []wire.NodeStatus, logged []string) (ids []string) {
+	findings := diagnosis.OfSymptoms([]wire.Symptoms{a.symptoms()})
+	for _, status := range replicas {
+		findings = append(findings, diagnosis.OfLeader(status)...)
+	}
+	for _, f := range findings {
+		if ids = append(ids, f.ID); !slices.Contains(logged, f.ID) {
+			a.log.Warn("this node has found a problem", "finding", f.ID, "problem", f.Text)
+		}
+	}
+	for _, id := range logged {
+		if !slices.Contains(ids, id) {
+			a.log.Info("a problem has ended", "finding", id)
+		}
+	}
+	return ids
+}
+
+func (a *Agent) findingIDs(replicas []wire.NodeStatus) (ids []string) {
 	var data, quota uint64
-	for _, status := range a.replicas(ctx) {
+	for _, status := range replicas {
 		data, quota = data+status.Bytes, status.Quota
 		if !status.Ready {
 			ids = append(ids, diagnosis.IDNotReady(a.node))

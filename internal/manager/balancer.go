@@ -164,7 +164,7 @@ func (b *balancer) takeStep(ctx context.Context, o observation, step placement.S
 	leader := o.leaders[step.Shard]
 	switch step.Kind {
 	case placement.AddReplica:
-		if id := memberOn(leader, step.Node); o.isReady(leader.Shard, id) {
+		if id := memberOn(leader, step.Node); o.isUpToDate(leader, id) {
 			return b.changeMember(ctx, leader, kv.PromoteMember, id)
 		}
 		return b.addLearner(ctx, leader, step.Node)

@@ -25,9 +25,12 @@ func newFakeCluster(names ...string) *fakeCluster {
 	c.routing.Table.Slots = []wire.Shard{0}
 	for _, name := range names {
 		c.routing.Table.Nodes = append(c.routing.Table.Nodes, wire.Node{Name: name})
-		c.nodes[name] = &fakeNode{status: wire.NodeStatus{Node: name, ReplicaID: name, Ready: true}}
+		c.nodes[name] = &fakeNode{status: wire.NodeStatus{Node: name, ReplicaID: name, Leader: names[0], Ready: true}}
 	}
 	c.leader = c.nodes[names[0]]
+	for _, name := range names[1:] {
+		c.leader.status.Followers = append(c.leader.status.Followers, wire.Follower{ID: name})
+	}
 	c.leader.status.Role, c.leader.status.Configuration = "leader", wire.ShardMembers{Index: 1, Voters: names}
 	return c
 }

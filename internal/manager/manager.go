@@ -21,7 +21,8 @@ type Config struct {
 	// NotReady returns the reasons why this server is not ready, other than the state of its
 	// replicas.
 	NotReady func() []string
-	History  func() []kv.Sample // returns this server's recent metric samples
+	History  func() []kv.Sample   // returns this server's recent metric samples
+	Symptoms func() wire.Symptoms // returns what this server has observed of its own work
 
 	RequestTimeout time.Duration // time limit for one change to the cluster
 	LeaderWait     time.Duration // how long a request may wait for an election
@@ -124,6 +125,8 @@ func New(cfg Config) *Manager {
 			started:  started,
 			notReady: cfg.NotReady,
 			history:  cfg.History,
+			symptoms: cfg.Symptoms,
+			log:      log,
 		}
 		m.Registrar = &Registrar{
 			dir:          dir,
@@ -149,7 +152,7 @@ func New(cfg Config) *Manager {
 	m.Status = &Status{dir: dir, local: m.Agent}
 	m.Overviews = &Overviews{dir: dir, status: m.Status, planner: m.Planner}
 	if cfg.Host == nil {
-		m.Overviews.routerHistory = cfg.History
+		m.Overviews.routerHistory, m.Status.routerSymptoms = cfg.History, cfg.Symptoms
 	}
 	return m
 }

@@ -30,7 +30,10 @@ func TestLostReplicaIsReplacedStepByStep(t *testing.T) {
 	pass(kv.MemberChange{Change: kv.AddLearner, ID: "c~new", Configuration: 2})
 	members.Index, members.Learners = 3, []string{"c~new"}
 	pass() // it is catching up
-	lost.Ready = true
+	lost.Ready, lost.Leader = true, "a"
+	c.leader.status.Followers = []wire.Follower{{ID: "c~new", LagBytes: 30 << 20, LagSeconds: 60}}
+	pass() // it has fallen behind again
+	c.leader.status.Followers = []wire.Follower{{ID: "c~new"}}
 	pass(kv.MemberChange{Change: kv.PromoteMember, ID: "c~new", Configuration: 3})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
 )
@@ -110,12 +111,14 @@ func (o *observation) isReady(shard wire.Shard, id string) bool {
 }
 
 // needsVote reports whether id is a ready voter whose removal would leave the shard without a
-// majority of ready voters. Package placement cannot detect this, because it knows only which nodes
-// are reachable, and a starting node answers before its replicas are ready.
+// majority of up-to-date voters. Package placement cannot detect this, because it knows only which
+// nodes are reachable, and a starting node answers before its replicas are ready.
 func (o *observation) needsVote(leader wire.NodeStatus, id string) bool {
 	voters := leader.Configuration.Voters
-	ready := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return !o.isReady(leader.Shard, voter) })
-	return slices.Contains(ready, id) && 2*(len(ready)-1) <= len(voters)-1
+	others := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool {
+		return voter == id || !o.isUpToDate(leader, voter)
+	})
+	return slices.Contains(voters, id) && o.isReady(leader.Shard, id) && 2*len(others) <= len(voters)-1
 }
 
 // memberOn is the Raft id of a shard's member on a node; "" if there is none.
@@ -160,33 +163,37 @@ func (o *observation) mayStop(node string, shards []wire.Shard) error {
 		if !slices.Contains(s.Voters, node) {
 			continue
 		}
-		ready, behind := 0, ""
+		leader, ready, behind := o.leaders[s.Number], 0, ""
 		for _, other := range s.Voters {
 			switch {
 			case other == node:
-			case o.isUpToDate(o.leaders[s.Number], other):
+			case o.isUpToDate(leader, memberOn(leader, other)):
 				ready++
 			default:
 				behind = other
 			}
 		}
 		if 2*ready <= len(s.Voters) {
-			return fmt.Errorf("without node %s there is no majority of shard %d: first wait until node %s is ready",
-				node, s.Number, behind)
+			return fmt.Errorf("without node %s there is no majority of shard %d: first wait until node %s %s",
+				node, s.Number, behind, o.awaitedState(leader, memberOn(leader, behind)))
 		}
 	}
 	return nil
 }
 
-// maxLag is how many entries a replica may be behind its leader and still count as up to date. Some
-// tolerance is needed because the nodes do not report at the same instant.
-const maxLag = 500
+// awaitedState completes the sentence "wait until node n1" for a member that is not up to date.
+func (o *observation) awaitedState(leader wire.NodeStatus, id string) string {
+	if follower, known := leader.Follower(id); known && o.isReady(leader.Shard, id) && diagnosis.Lags(follower) {
+		return "has caught up; it " + diagnosis.DescribeLag(follower)
+	}
+	return "is ready"
+}
 
-// isUpToDate reports whether a node's replica is ready, and follows this leader closely.
-func (o *observation) isUpToDate(leader wire.NodeStatus, node string) bool {
-	s := o.replicaOn(node, leader.Shard)
-	return o.isReady(leader.Shard, memberOn(leader, node)) && s.Leader == leader.Node &&
-		s.LastLogIndex+maxLag >= leader.CommitIndex
+// isUpToDate reports whether a member is ready, and follows this leader closely.
+func (o *observation) isUpToDate(leader wire.NodeStatus, id string) bool {
+	follower, hasAnswered := leader.Follower(id)
+	return o.isReady(leader.Shard, id) && o.replicaOn(kv.NodeOf(id), leader.Shard).Leader == leader.Node &&
+		(id == leader.ReplicaID || (hasAnswered && !diagnosis.Lags(follower)))
 }
 
 // copies returns the progress of every replica that is being added, ordered by shard.
@@ -205,11 +212,8 @@ func (o *observation) copies() (all []wire.ReplicaCopy) {
 // copyTo returns the progress of the learner with the given id.
 func (o *observation) copyTo(leader wire.NodeStatus, id string) wire.ReplicaCopy {
 	c := wire.ReplicaCopy{Shard: leader.Shard, Node: kv.NodeOf(id)}
-	for _, transfer := range leader.SnapshotTransfers {
-		if transfer.To == id {
-			c.SnapshotSentBytes, c.SnapshotBytes = transfer.SentBytes, transfer.Bytes
-		}
-	}
+	follower, _ := leader.Follower(id)
+	c.SnapshotSentBytes, c.SnapshotBytes = follower.SnapshotSentBytes, follower.SnapshotBytes
 	if learner := o.replicaOn(c.Node, c.Shard); learner.ReplicaID == id {
 		// The learner may have answered later than its leader, and so be ahead.
 		behind := leader.CommitIndex - min(learner.AppliedIndex, leader.CommitIndex)

@@ -85,17 +85,18 @@ func TestOutageEndsWithChecks(t *testing.T) {
 }
 
 func TestReplicaThatLagsCannotReplaceOneThatStops(t *testing.T) {
-	leader := wire.NodeStatus{
-		Node:          "n1",
-		CommitIndex:   10_000,
-		Configuration: wire.ShardMembers{Voters: []string{"n1", "n2"}},
-	}
 	for name, test := range map[string]struct {
-		leader string
-		last   uint64
-		want   bool
-	}{"follows": {"n1", 9_990, true}, "is far behind": {"n1", 2_000, false}, "is cut off": {"", 10_000, false}} {
-		replica := wire.NodeStatus{ReplicaID: "n2", Ready: true, Leader: test.leader, LastLogIndex: test.last}
+		leader    string
+		followers []wire.Follower
+		want      bool
+	}{
+		"follows":          {"n1", []wire.Follower{{ID: "n2", LagBytes: 4 << 20, LagSeconds: 0.1}}, true},
+		"is far behind":    {"n1", []wire.Follower{{ID: "n2", LagBytes: 4 << 20, LagSeconds: 8}}, false},
+		"has not answered": {"n1", nil, false},
+		"is cut off":       {"", []wire.Follower{{ID: "n2"}}, false},
+	} {
+		leader := wire.NodeStatus{Node: "n1", ReplicaID: "n1", Followers: test.followers}
+		replica := wire.NodeStatus{ReplicaID: "n2", Ready: true, Leader: test.leader}
 		o := observation{reports: map[string]*wire.NodeReport{"n2": {Replicas: []wire.NodeStatus{replica}}}}
 		if got := o.isUpToDate(leader, "n2"); got != test.want {
 			t.Errorf("one that %s: %t, want %t", name, got, test.want)
@@ -147,32 +148,32 @@ func TestProgressOfCopies(t *testing.T) {
 			Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: id, AppliedIndex: applied}},
 		}
 	}
-	toLearner := wire.SnapshotTransfer{To: "n4~a", SentBytes: 30, Bytes: 80}
-	toVoter := wire.SnapshotTransfer{To: "n2", SentBytes: 1, Bytes: 80}
+	toLearner := wire.Follower{ID: "n4~a", SnapshotSentBytes: 30, SnapshotBytes: 80}
+	toVoter := wire.Follower{ID: "n2", SnapshotSentBytes: 1, SnapshotBytes: 80}
 	for name, test := range map[string]struct {
-		transfers []wire.SnapshotTransfer
+		followers []wire.Follower
 		report    *wire.NodeReport
 		want      string
 	}{
 		"snapshot": {
-			[]wire.SnapshotTransfer{toLearner, toVoter},
+			[]wire.Follower{toLearner, toVoter},
 			learner("n4~a", 0),
 			`[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80,"entries_behind":900}]`,
 		},
 		"log":            {nil, learner("n4~a", 700), `[{"shard":1,"node":"n4","entries_behind":200}]`},
 		"answered later": {nil, learner("n4~a", 905), `[{"shard":1,"node":"n4","entries_behind":0}]`},
 		"unreachable": {
-			[]wire.SnapshotTransfer{toLearner},
+			[]wire.Follower{toLearner},
 			nil,
 			`[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80}]`,
 		},
 		"lost": {nil, learner("n4~b", 0), `null`},
 	} {
 		leader := wire.NodeStatus{
-			Shard:             1,
-			CommitIndex:       900,
-			SnapshotTransfers: test.transfers,
-			Configuration:     wire.ShardMembers{Learners: []string{"n4~a"}},
+			Shard:         1,
+			CommitIndex:   900,
+			Followers:     test.followers,
+			Configuration: wire.ShardMembers{Learners: []string{"n4~a"}},
 		}
 		o := observation{
 			leaders: map[wire.Shard]wire.NodeStatus{1: leader}, reports: map[string]*wire.NodeReport{"n4": test.report},

@@ -16,8 +16,9 @@ const statusTimeout = time.Second
 
 // Status collects the status reports of nodes and replicas.
 type Status struct {
-	dir   Directory
-	local *Agent // nil in a standalone router
+	dir            Directory
+	local          *Agent               // nil in a standalone router
+	routerSymptoms func() wire.Symptoms // nil in a node
 }
 
 // Cluster returns the slot table and, for every node and replica, either its status or the error
@@ -41,31 +42,36 @@ func (s *Status) Cluster(ctx context.Context) (wire.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
+	symptoms := make([]wire.Symptoms, len(nodes))
 	for i, n := range nodes {
-		calls.Go(func() { status.Nodes[i] = s.nodeState(ctx, n) })
+		calls.Go(func() { status.Nodes[i], symptoms[i] = s.nodeState(ctx, n) })
 	}
 	for i, shard := range shards {
 		calls.Go(func() { status.Shards[i] = s.Shard(ctx, shard) })
 	}
 	calls.Wait()
+	if s.routerSymptoms != nil {
+		symptoms = append(symptoms, s.routerSymptoms())
+	}
+	status.Symptoms = slices.DeleteFunc(symptoms, func(of wire.Symptoms) bool { return of.Server == "" })
 	return status, nil
 }
 
-func (s *Status) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
+func (s *Status) nodeState(ctx context.Context, n wire.Node) (wire.NodeState, wire.Symptoms) {
 	state := wire.NodeState{Name: n.Name}
 	if s.local != nil && n.Name == s.local.node {
 		if own, err := s.local.Report(ctx); err == nil && own.Disk == n.Disk {
 			state.Joined, state.NotReady = own.Joined, own.NotReady
-			return state
+			return state, own.Symptoms
 		}
 	}
 	report, err := reportOf(ctx, s.dir, n)
 	if err != nil {
 		state.Error, state.LostData = err.Error(), errors.Is(err, errWiped) || errors.Is(err, errOtherDisk)
-		return state
+		return state, wire.Symptoms{}
 	}
 	state.Joined, state.NotReady = report.Joined, report.NotReady
-	return state
+	return state, report.Symptoms
 }
 
 // Shard fetches the status of all replicas of a shard. If the leader reports different members than

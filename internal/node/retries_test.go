@@ -124,8 +124,8 @@ func TestTransactionNeedsMemoryForItsResultOnlyInOneShard(t *testing.T) {
 				t.Fatal("the puts are never refused")
 			}
 		}
-		reply := send("POST", "/v1/txn", `{"then":[{"op":"put","key":"a","value":""},{"op":"put","key":"b","value":""}]}`)
-		if strings.Contains(reply, "problem") {
+		transaction := `{"then":[{"op":"put","key":"a","value":""},{"op":"put","key":"b","value":""}]}`
+		if reply := send("POST", "/v1/txn", transaction); strings.Contains(reply, "problem") {
 			t.Errorf("the transaction got %s", reply)
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/symptoms"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
 )
@@ -45,22 +46,24 @@ type Stack struct {
 	Service kv.Service // with permission checks
 	Router  *shardrouter.Router
 
-	peers   *rpc.Client
-	auth    *auth.Authorizer
-	manager *manager.Manager
-	health  *health
-	history history.Recorder
+	peers    *rpc.Client
+	auth     *auth.Authorizer
+	manager  *manager.Manager
+	health   *health
+	history  history.Recorder
+	symptoms *symptoms.Recorder
 }
 
 // NewStack connects the layers: HTTP, permissions, routing. It starts no goroutines.
 func NewStack(cfg StackConfig) *Stack {
-	s := &Stack{}
+	s := &Stack{symptoms: symptoms.New()}
 	routing := cfg.Router.WithDefaults()
 	logger := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	maxValueBytes := cmp.Or(cfg.API.MaxValueBytes, wire.MaxValueBytes)
 	peers := cfg.Peers
 	peers.IsNode, peers.Seeds = routing.Local != nil, routing.Seeds
 	peers.Budget, peers.MaxValueBytes, peers.Logger = routing.Budget, maxValueBytes, logger
+	peers.Nodes = s.nodes
 	s.peers = rpc.NewClient(peers)
 	routing.Cluster, routing.Node, routing.Peers = peers.Self.Cluster, peers.Self.Node, s.peers
 
@@ -77,6 +80,7 @@ func NewStack(cfg StackConfig) *Stack {
 		Node:           routing.Node,
 		NotReady:       health.ofServer,
 		History:        s.history.Samples,
+		Symptoms:       s.reportSymptoms,
 		Splits:         cfg.splits,
 		Logger:         logger,
 		RequestTimeout: routing.RequestTimeout,
@@ -94,7 +98,10 @@ func NewStack(cfg StackConfig) *Stack {
 		ReadAttempt:    routing.ReadAttempt,
 	}
 	api.Manager, api.Observe = s.manager, s.history.Observe
-	api.Node = routing.Node
+	api.Node, api.Symptoms = routing.Node, s.symptoms
+	routing.Registerer.MustRegister(s.symptoms, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "kvorum_relayed_nodes", Help: "Nodes that this server reaches only through a third node.",
+	}, func() float64 { return float64(len(s.peers.RelayedNodes())) }))
 	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, maxValueBytes,
 		maxRequests(api.MaxRequests)
 	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, logger
@@ -115,6 +122,22 @@ func (s *Stack) Run(ctx context.Context) error {
 	loops.Wait()
 	s.peers.Close()
 	return nil
+}
+
+// nodes returns the nodes of the slot table, with their current addresses.
+func (s *Stack) nodes() (all []wire.Member) {
+	dir := s.Router.Directory()
+	for _, n := range dir.Routing().Table.Nodes {
+		member, _ := dir.Member(n.Name)
+		all = append(all, member)
+	}
+	return all
+}
+
+func (s *Stack) reportSymptoms() wire.Symptoms {
+	report := s.symptoms.Report()
+	report.Server, report.RelayedNodes = s.health.node, s.peers.RelayedNodes()
+	return report
 }
 
 // dataBytes returns the size of the local data as the memory quota counts it. It is 0 in a router.

@@ -84,7 +84,7 @@ func (s *Server) endpoint(h hello) (*Endpoint, *Refusal) {
 		}
 	}
 	switch h.kind {
-	case API:
+	case API, Relay:
 		return s.api, nil // Endpoint.check verifies the target node later
 	case Raft, Control:
 		s.mu.Lock()

@@ -15,7 +15,7 @@ import (
 // refuse each other with a readable message.
 const (
 	magic      = "kvrm"
-	version    = 2
+	version    = 3
 	headerSize = 8
 
 	typeHello  = 1

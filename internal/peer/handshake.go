@@ -83,7 +83,7 @@ func (e *Endpoint) check(h hello, self Identity) *Refusal {
 		self); refusal != nil {
 		return refusal
 	}
-	if h.kind != API && h.from.Shard != self.Shard {
+	if h.kind.isForReplica() && h.from.Shard != self.Shard {
 		return &Refusal{
 			WrongShard,
 			fmt.Sprintf("this is %s, you are %s: replicas of different shards have nothing to say to each other",

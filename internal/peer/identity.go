@@ -15,7 +15,11 @@ const (
 	Raft    Kind = 1
 	API     Kind = 2 // HTTP/1.1 between nodes
 	Control Kind = 3
+	Relay   Kind = 4 // a connection of kind API to a third node; see relay.go
 )
+
+// isForReplica reports whether connections of this kind lead to a replica rather than to its node.
+func (k Kind) isForReplica() bool { return k == Raft || k == Control }
 
 func (k Kind) String() string {
 	switch k {
@@ -25,6 +29,8 @@ func (k Kind) String() string {
 		return "api"
 	case Control:
 		return "control"
+	case Relay:
+		return "relay"
 	}
 	return fmt.Sprintf("kind %d", byte(k))
 }
@@ -115,7 +121,7 @@ func (t Target) mismatch(kind Kind, cluster string, id Identity) *Refusal {
 		return &Refusal{
 			WrongNode, fmt.Sprintf("%s is there, node %q was meant: check the peer addresses of both", id, t.Node),
 		}
-	case kind != API && id.Shard != t.Shard:
+	case kind.isForReplica() && id.Shard != t.Shard:
 		return &Refusal{
 			WrongShard, fmt.Sprintf("%s is there, shard %d was meant: run the same kvorum on both", id, t.Shard),
 		}

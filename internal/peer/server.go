@@ -36,7 +36,7 @@ type Server struct {
 	port     net.Listener
 	security *Security
 	log      *slog.Logger
-	api      *Endpoint     // receives the connections of kind API
+	api      *Endpoint     // receives the connections of the kinds API and Relay
 	done     chan struct{} // closed by the first stop
 	running  sync.WaitGroup
 	missed   atomic.Pointer[missedReplica]
@@ -62,7 +62,7 @@ func Serve(l net.Listener, self func() Identity, security *Security, log *slog.L
 		done:           make(chan struct{}),
 		handshakeLimit: handshakeLimit(network.OpenFiles()),
 	}
-	s.api = newEndpoint(s, self, nil, API)
+	s.api = newEndpoint(s, self, nil, API, Relay)
 	s.mu.replicas, s.mu.failures = map[wire.Shard]*Endpoint{}, map[Reason]failures{}
 	s.running.Add(1)
 	go s.accept()

@@ -105,6 +105,16 @@ func (c *Controller) Snapshot(ctx context.Context) (uint64, error) {
 // knows of no leader.
 func (c *Controller) Leader() string { return c.role.leader() }
 
+// LeaderIsLate reports whether this replica knows no leader, or follows a leader that has sent
+// nothing for half of the heartbeat timeout.
+func (c *Controller) LeaderIsLate() bool {
+	r := c.guard.Raft()
+	if r == nil || r.State() == raft.Leader {
+		return false
+	}
+	return !hasLeader(r) || time.Since(r.LastContact()) > c.cfg.Tuning.HeartbeatTimeout/2
+}
+
 // Leading reports whether this node leads its shard and has applied an entry of its term.
 func (c *Controller) Leading() bool { return c.role.leading() }
 

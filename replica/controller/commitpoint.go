@@ -9,25 +9,25 @@ import (
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
-// commitPoint is what a follower learns from the leader's answer to a ReadIndex request: the entry
-// at index is committed, and it was written in the leader's own term. This remains true even if the
-// leader changes.
+// commitPoint is what a follower learns from the leader's answer to a ReadIndex request, or from a
+// commit notice: the entry at index is committed, and it was written in the leader's own term. This
+// remains true even if the leader changes.
 type commitPoint struct {
 	leader      string
 	term, index uint64
 }
 
-// commitPoints passes a commit index to the local raft instance as soon as a read has learned it
-// from the leader. Otherwise a follower would learn it only from the leader's next message. In an
-// idle shard that takes up to two commit timeouts, and every read that directly follows a write
-// would wait that long.
+// commitPoints passes a commit index to the local raft instance as soon as the replica has learned
+// it from the leader. Otherwise a follower would learn it only from the leader's next message. In
+// an idle shard that takes up to two commit timeouts, and every read or watch that directly follows
+// a write would wait that long.
 //
 // commitPoints gives raft an empty AppendEntries message, which the leader itself could have sent
 // at that moment. Raft's normal checks therefore apply: it compares the term of the entry before it
 // commits anything, and it refuses the message if the leader was deposed. Raft also treats the
-// message as a sign that the leader is alive, which is correct because the leader has just answered
-// and a majority is in its term. A leader that commits nothing new causes no such messages, so
-// followers still notice a leader that hangs.
+// message as a sign that the leader is alive, which is correct because the leader has just been
+// heard from. A leader that commits nothing new causes no such messages, so followers still notice
+// a leader that hangs.
 type commitPoints struct {
 	*env
 	fsm     *fsm
@@ -36,9 +36,13 @@ type commitPoints struct {
 	due     await.Signal                // wakes run
 }
 
-// learn remembers a commit point and wakes run.
+// learn remembers a commit point, unless a later point is known, and wakes run.
 func (p *commitPoints) learn(point commitPoint) {
-	p.newest.Store(&point)
+	for known := p.newest.Load(); known == nil || known.index <= point.index; known = p.newest.Load() {
+		if p.newest.CompareAndSwap(known, &point) {
+			break
+		}
+	}
 	p.due.Send()
 }
 

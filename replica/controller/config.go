@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
@@ -106,6 +107,9 @@ func (cfg Config) withDefaults() Config {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Dial == nil {
+		cfg.Dial = network.Dial
+	}
 	if cfg.MemoryQuota == 0 {
 		cfg.MemoryQuota = 1 << 62
 	}
@@ -158,25 +162,26 @@ func (c *Controller) newRaftConfig() raftguard.Config {
 	config.SnapshotThreshold = t.SnapshotThreshold
 	config.TrailingLogs = t.TrailingLogs
 	return raftguard.Config{
-		Raft:             *config,
-		FSM:              c.fsm,
-		Members:          initialServers(c.cfg.Members),
-		Joins:            c.cfg.Joins,
-		HasFirstState:    c.fromSplit,
-		DataDir:          c.cfg.DataDir,
-		Stores:           c.stores,
-		Log:              timedLog{c.stores.Log, &c.fsm.stopwatch},
-		Disk:             c.disk,
-		DiskStallTimeout: t.DiskStallTimeout,
-		Dial:             c.dialer.dialRaft,
-		Refuse:           c.slowLeader.refuse,
-		RPCTimeout:       t.RPCTimeout,
-		RetryWindow:      t.HeartbeatTimeout / staggerDivisor,
-		MessagesInFlight: c.queue.meter.messagesInFlight,
-		MaxMessageBytes:  spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
-		Fail:             c.life.fail,
-		Logger:           c.log,
-		LateSnapshots:    c.metrics.lateSnapshots,
-		Repairs:          c.metrics.repairs,
+		Raft:              *config,
+		FSM:               c.fsm,
+		Members:           initialServers(c.cfg.Members),
+		Joins:             c.cfg.Joins,
+		HasFirstState:     c.fromSplit,
+		DataDir:           c.cfg.DataDir,
+		Stores:            c.stores,
+		Log:               timedLog{c.stores.Log, &c.fsm.stopwatch},
+		Disk:              c.disk,
+		DiskStallTimeout:  t.DiskStallTimeout,
+		Dial:              c.dialer.dialRaft,
+		Refuse:            c.slowLeader.refuse,
+		RPCTimeout:        t.RPCTimeout,
+		RetryWindow:       t.HeartbeatTimeout / staggerDivisor,
+		MessagesInFlight:  c.queue.meter.messagesInFlight,
+		LogBytesForCopies: c.diskUse.logBytesForCopies,
+		MaxMessageBytes:   spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
+		Fail:              c.life.fail,
+		Logger:            c.log,
+		LateSnapshots:     c.metrics.lateSnapshots,
+		Repairs:           c.metrics.repairs,
 	}
 }

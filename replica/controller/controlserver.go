@@ -25,6 +25,8 @@ type controlServer struct {
 	readIndex  *readIndex
 	expiry     *expiry
 	slowLeader *slowLeaderCheck
+	failover   *failover
+	commits    *commitPoints
 }
 
 // serve accepts control connections until the listener is closed.
@@ -102,6 +104,11 @@ func (s *controlServer) answer(
 		return s.answerStatus(f), nil
 	case controlLeaderLink:
 		return s.slowLeader.answer(f), nil
+	case controlSuspicion:
+		return s.failover.answer(f, string(from)), nil
+	case controlCommit:
+		s.commits.learn(commitPoint{leader: string(from), term: f.term, index: f.index})
+		return controlFrame{kind: controlCommit | controlReply, id: f.id}, nil
 	case controlProbe:
 		return controlFrame{kind: controlProbe | controlReply, id: f.id, index: f.index}, nil
 	case controlTick:

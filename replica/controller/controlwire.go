@@ -24,8 +24,7 @@ const (
 	// and the index of its last log entry.
 	controlStatus controlKind = 3
 	// controlLeaderLink asks how the receiver rates the network link of the given term's leader.
-	// The answer is one of linkGood to linkRefused. A reply of linkRefused also carries the index
-	// of the receiver's last log entry.
+	// The answer is one of linkGood to linkSlow.
 	controlLeaderLink controlKind = 4
 	// controlProbe measures a link: the receiver sends the frame back. Both request and reply are
 	// followed by padding, whose size in bytes is in the index field and is at most probeBytes.
@@ -33,6 +32,13 @@ const (
 	// controlTick asks the leader to write a log entry with its current time (see
 	// ReadOptions.AfterTick). The leader answers controlYes once the entry is applied.
 	controlTick controlKind = 6
+	// controlSuspicion asks whether the receiver suspects the leader of the given term. The answer
+	// is one of doesNotSuspect to suspectsAndFit. Both the request and the reply of a suspicious
+	// voter carry its own answer, and the term and index of its last log entry.
+	controlSuspicion controlKind = 7
+	// controlCommit says that the sender, as the leader of the given term, has committed the entry
+	// that it wrote at the given index. The reply is empty.
+	controlCommit controlKind = 8
 	// controlReply is a bit that marks a reply. The other bits are the kind of the request.
 	controlReply controlKind = 0x80
 )
@@ -53,22 +59,23 @@ const (
 
 // controlFrame is a control message. Numbers that its kind does not need are 0. Layout, big endian:
 //
-//	kind                     1 byte
-//	id                       8 bytes
-//	answer, term, index      8 bytes each
+//	kind                              1 byte
+//	id                                8 bytes
+//	answer, term, index, logTerm      8 bytes each
 type controlFrame struct {
-	kind   controlKind
-	id     uint64 // chosen by the sender of the request, and repeated in the reply
-	answer uint64 // set in replies only, for example to controlYes
-	term   uint64
-	index  uint64
+	kind    controlKind
+	id      uint64 // chosen by the sender of the request, and repeated in the reply
+	answer  uint64 // for example controlYes
+	term    uint64
+	index   uint64
+	logTerm uint64 // the term of the entry at index
 }
 
-const controlFrameBytes = 1 + 4*8
+const controlFrameBytes = 1 + 5*8
 
 // numbers returns all fields but the kind, in the order in which they are sent.
-func (f *controlFrame) numbers() [4]*uint64 {
-	return [4]*uint64{&f.id, &f.answer, &f.term, &f.index}
+func (f *controlFrame) numbers() [5]*uint64 {
+	return [5]*uint64{&f.id, &f.answer, &f.term, &f.index, &f.logTerm}
 }
 
 var errControlFrame = errors.New("malformed control frame")
@@ -95,9 +102,7 @@ func decodeControlFrame(b []byte) (controlFrame, error) {
 		return controlFrame{}, errControlFrame
 	}
 	f := controlFrame{kind: controlKind(b[0])}
-	switch f.kind &^ controlReply {
-	case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe, controlTick:
-	default:
+	if kind := f.kind &^ controlReply; kind < controlConfirm || kind > controlCommit {
 		return controlFrame{}, errControlFrame
 	}
 	for i, n := range f.numbers() {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
 // diskUse keeps a replica's disk usage proportional to the size of its data, by taking snapshots
@@ -36,6 +37,13 @@ func (u *diskUse) logBounds() (due, trailing uint64) {
 	t := &u.cfg.Tuning
 	data := max(u.fsm.view().Bytes(), t.LogLeastBytes)
 	return min(u.scaled(t.SnapshotBytes), data), min(t.TrailingBytes, data/2)
+}
+
+// logBytesForCopies returns how much log a leader keeps for a member that is catching up from a
+// snapshot. When the copy begins, the log after the snapshot is at most as large as the data. If
+// the link is faster than the writes, less than that is added while the snapshot is in transit.
+func (u *diskUse) logBytesForCopies() uint64 {
+	return 2 * max(u.fsm.view().Bytes(), u.cfg.Tuning.LogLeastBytes)
 }
 
 // largeShardBytes is the unit for scaleByData: the distance between snapshots is multiplied by the
@@ -164,25 +172,26 @@ func (u *diskUse) logFileIsLarge() (size int64, isLarge bool) {
 
 // limitTrailing converts the byte limit for the log that is kept after a snapshot into a number of
 // entries, and sets raft's TrailingLogs to that number. The value never exceeds --trailing-logs.
-func (u *diskUse) limitTrailing(r *raft.Raft) {
+func (u *diskUse) limitTrailing(instance *raftguard.Instance) {
 	_, trailing := u.logBounds()
-	entries := u.stores.Log.Size.Newest(trailing, u.fsm.snapshots.index.Load())
-	u.guard.Reload(r, "limit trailing logs", func(config *raft.ReloadableConfig) {
+	deletable := min(u.fsm.snapshots.index.Load(), instance.FirstEntryForCopies()-1)
+	entries := u.stores.Log.Size.Newest(trailing, deletable)
+	u.guard.Reload(instance.Raft(), "limit trailing logs", func(config *raft.ReloadableConfig) {
 		config.TrailingLogs = max(min(u.cfg.Tuning.TrailingLogs, entries), 1)
 	})
 }
 
 func (u *diskUse) takeSnapshot(ctx context.Context) (uint64, error) {
-	r := u.guard.Raft()
-	if r == nil {
+	instance := u.guard.Instance()
+	if instance == nil {
 		return 0, newError(wire.CodeNotReady, u.cfg.notStartedDetail())
 	}
 	timeout := time.Minute
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.Until(deadline)
 	}
-	u.limitTrailing(r)
-	future := r.Snapshot()
+	u.limitTrailing(instance)
+	future := instance.Raft().Snapshot()
 	if err := u.guard.Await(future, timeout); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return 0, newError(wire.CodeConflict, "no snapshot could be taken: "+err.Error())
 	}

@@ -34,18 +34,16 @@ func (e *elections) leadFirst() {
 			return // there was an election already
 		}
 		if instance != nil && e.peers.majorityIsUp(ctx) {
-			e.call(ctx, instance)
+			e.callFirstElection(ctx, instance)
 		}
 		await.Sleep(ctx, leadFirstPause)
 	}
 }
 
-// call starts an election by giving raft a TimeoutNow message, which a leader normally sends to
-// make a follower take over. It then waits until there is a leader, for at most one election
-// timeout.
-func (e *elections) call(ctx context.Context, instance *raftguard.Instance) {
-	if instance.Raft().State() != raft.Follower ||
-		!instance.Deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: raftguard.Header(e.cfg.ID)}) {
+// callFirstElection starts the election for the second term, and then waits until there is a
+// leader, for at most one election timeout.
+func (e *elections) callFirstElection(ctx context.Context, instance *raftguard.Instance) {
+	if !instance.StartElection(ctx, 1, "", func() bool { return true }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Tuning.ElectionTimeout)
@@ -54,13 +52,9 @@ func (e *elections) call(ctx context.Context, instance *raftguard.Instance) {
 }
 
 // Raft checks for a silent leader only when a timer fires, and sets that timer to a random duration
-// between one and two heartbeat timeouts. It therefore notices a dead leader between one and three
-// timeouts after the last message. Moreover, a follower that has not noticed yet refuses to vote,
-// so an election has to wait for the slower of two followers. The median delay is 2.06 timeouts.
-//
-// The functions below make each follower check as soon as --heartbeat-timeout has passed. They only
-// trigger raft's own check; raft still decides by its own clock. If a follower wrongly believes
-// that the leader is dead, it merely asks for pre-votes, which the other replicas refuse.
+// between one and two heartbeat timeouts. The functions below trigger that check at other times.
+// Raft still decides by its own clock, and begins with a pre-vote, which replicas that have a
+// leader refuse.
 
 // timeoutNudge is added to the heartbeat timeout in raft's configuration, so that
 // checkLeaderTimeout can briefly lower the timeout, which triggers raft's check. Without this
@@ -73,28 +67,6 @@ const timeoutNudge = time.Nanosecond
 // retry only one to two election timeouts later. The step must be long enough for a pre-vote over a
 // new connection plus a vote on a busy disk, which we have seen take more than 100 ms.
 const staggerDivisor = 4
-
-// leaderTimeoutLoop triggers an election soon after the leader has stopped sending. It runs
-// until the controller closes.
-func (e *elections) leaderTimeoutLoop() {
-	e.lookForLeaderAfterRestart()
-	timeout := e.cfg.Tuning.HeartbeatTimeout
-	for {
-		// If this replica is the leader or knows no leader, it cannot miss a leader for at least a
-		// full timeout.
-		again := timeout
-		if r := e.guard.Raft(); r != nil && hasLeader(r) {
-			if left := e.leaderTimeout() + timeoutNudge - time.Since(r.LastContact()); left > 0 {
-				again = left
-			} else {
-				e.checkLeaderTimeout(r)
-			}
-		}
-		if !await.Sleep(e.ctx, again) {
-			return
-		}
-	}
-}
 
 // lookForLeaderAfterRestart starts an election early after all replicas were down. Raft alone would
 // wait for one to two heartbeat timeouts. If the other replicas do have a leader, no harm is done,
@@ -126,12 +98,12 @@ func (e *elections) lookForLeaderAfterRestart() {
 	}
 }
 
-// leaderTimeout returns how long this replica waits for a silent leader. The time grows with the
-// replica's position among the sorted voters: see staggerDivisor.
+// leaderTimeout returns after how long a silence this replica lets raft look for a new leader (rule
+// F6). The time grows with the replica's position among the sorted voters: see staggerDivisor.
 func (e *elections) leaderTimeout() time.Duration {
 	rank := slices.Index(slices.Sorted(slices.Values(raftguard.Voters(e.role.servers()))), e.cfg.ID)
 	timeout := e.cfg.Tuning.HeartbeatTimeout
-	return timeout + time.Duration(max(rank, 0))*timeout/staggerDivisor
+	return timeout + timeoutNudge + time.Duration(rank+1)*timeout/staggerDivisor
 }
 
 func hasLeader(r *raft.Raft) bool {

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// env is the configuration and the resources that all components of a replica use. It has no
-// methods, and does not change once the replica is open.
+// env is the configuration and the resources that all components of a replica use. It does not
+// change once the replica is open.
 type env struct {
 	cfg       Config
 	fromSplit bool // see Controller.FromSplit
@@ -28,6 +28,9 @@ type env struct {
 	stores    *raftstore.Store
 	guard     *raftguard.Handle
 }
+
+// canStoreEntries reports whether the disk is neither full nor stalled.
+func (e *env) canStoreEntries() bool { return e.disk.State() == raftstore.DiskOK }
 
 // lifecycle tracks the state of a replica from its start to its shutdown.
 type lifecycle struct {

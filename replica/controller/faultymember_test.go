@@ -337,7 +337,7 @@ func (v victim) receive(sent io.Reader) {
 	closed := make(chan struct{})
 	pipe, _ := net.Pipe()
 	v.running()
-	v.nodes[0].guard.Accept(scriptedConn{pipe, sent, sync.OnceFunc(func() { close(closed) })})
+	v.nodes[0].guard.Accept(scriptedConn{pipe, sent, sync.OnceFunc(func() { close(closed) })}, "n1")
 	select {
 	case <-closed:
 	case <-time.After(20 * time.Second):

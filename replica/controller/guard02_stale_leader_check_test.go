@@ -123,6 +123,7 @@ func electWithOldCommitIndex(t *testing.T, attempts int) *linkedShard {
 	s.mustPut("x", "1")
 	s.links[0][2].hold(forward) // so that n1 is sent the second put before it is committed
 	s.mustPut("x", "2")
+	s.nodes[0].proposer.notices.cancel()
 	s.links[0][2].release(forward)
 	for _, i := range []int{1, 2} {
 		eventually(t, "the followers to hold the second put", func() bool {

@@ -199,14 +199,18 @@ func TestG7EndsWhileATermIsHeld(t *testing.T) {
 	})
 }
 
-// TestG7EndsWhileACandidacyIsEnded: a node can be closed while one of its tasks waits for raft's
+// TestG7EndsWhileATaskWaitsForRaft: a node can be closed while one of its tasks waits for raft's
 // main loop, which waits until the disk takes a term.
-func TestG7EndsWhileACandidacyIsEnded(t *testing.T) {
+func TestG7EndsWhileATaskWaitsForRaft(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := shardWithoutElections(t)
 		c := s.nodes[1]
 		s.votes[1].fail(syscall.EIO)
-		c.life.tasks.Go(func() { c.guard.Instance().EndCandidacy(c.ctx, "n2", c.raft().CurrentTerm()+1) })
+		c.life.tasks.Go(func() {
+			instance, term := c.guard.Instance(), c.raft().CurrentTerm()+1
+			instance.Deliver(c.ctx, s.heartbeat(2, term))
+			instance.StartElection(c.ctx, term, "n2", func() bool { return true })
+		})
 		eventually(t, "the failed write to be noticed", func() bool { return c.disk.State() == raftstore.DiskFull })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -34,15 +34,16 @@ func TestG8StuckTransferIsRepaired(t *testing.T) {
 		c := s.nodes[0]
 		old := c.raft()
 		s.leaveTransferUnfinished()
-		eventually(t, "writes to work again", func() bool {
+		eventually(t, "raft to be replaced", func() bool {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_, err := c.Propose(ctx, put("after", "2"))
-			return err == nil
+			if _, err := c.Propose(ctx, put("after", "1")); err == nil && c.raft() == old {
+				t.Fatal("writes work again without a repair")
+			}
+			return c.raft() != old
 		})
-		if c.raft() == old {
-			t.Fatal("writes work again without a repair")
-		}
+		s.lead(0) // the followers may have elected another leader meanwhile
+		s.mustPutAt(0, "after", "2")
 		s.allSee("after", "2")
 		if value, err := s.get(0, "before", wire.Linearizable); err != nil || value != "1" {
 			t.Fatalf("read %q, %v", value, err)

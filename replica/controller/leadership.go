@@ -95,6 +95,7 @@ func (l *leadership) startTerm(r *raft.Raft) {
 		}
 		l.fsm.changed.Fire() // wake the callers of WaitLeader
 		l.fsm.alarm.due.Send()
+		l.proposer.notices.schedule(response.term, response.index)
 		l.log.Info("leads the shard", "term", response.term, "index", response.index)
 	}
 }

@@ -194,38 +194,6 @@ func TestTransferHoldsUrgentWrites(t *testing.T) {
 	}
 }
 
-// TestSilentLeaderIsReplacedInTime: a new leader is elected soon after --heartbeat-timeout. With
-// raft's own timers the median is 2.06 timeouts, and one election in four takes less than 1.75. So
-// three of four within 1.75 are no coincidence. One may take longer, after a split vote.
-func TestSilentLeaderIsReplacedInTime(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		const timeout = 1500 * time.Millisecond
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
-			cfg.Tuning.HeartbeatTimeout = timeout
-			cfg.Tuning.ElectionTimeout = timeout
-			cfg.Tuning.LeaderLeaseTimeout = timeout
-		})
-		late := 0
-		for round := range 4 {
-			s.mustPut("k", string(rune('a'+round)))
-			s.allSee("k", string(rune('a'+round)))
-			old := s.leader()
-			s.cutBoth(old, (old+1)%3, (old+2)%3)
-			start := time.Now()
-			next := s.leader(old)
-			took := time.Since(start)
-			t.Logf("after n%d was cut off, n%d led after %v", old, next, took)
-			if took > timeout*7/4 {
-				late++
-			}
-			s.heal()
-		}
-		if late > 1 {
-			t.Errorf("%d of 4 elections took longer than %v", late, timeout*7/4)
-		}
-	})
-}
-
 func TestShardElectsSoonAfterAllReplicasWereDown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 3, func(_ int, cfg *Config) {

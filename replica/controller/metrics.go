@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -121,6 +122,24 @@ func (c *Controller) addGauges() {
 	gauge("kvorum_entries_in_flight", "Log entries proposed and not yet applied.", nil, func() float64 {
 		return float64(c.queue.inFlight())
 	})
+	gauge("kvorum_commit_wait_seconds", "How long the leader's oldest uncommitted entry has waited, at least.", nil,
+		func() float64 { return c.commitWait().Seconds() })
+	gauge("kvorum_voter_lag_seconds", "How long the slowest voter needs to catch up with this leader.", nil,
+		func() (most float64) {
+			for _, f := range c.followers() {
+				if slices.Contains(c.View().Configuration().Voters, f.ID) {
+					most = max(most, f.LagSeconds)
+				}
+			}
+			return most
+		})
+	gauge("kvorum_follower_copies", "The most snapshots that this leader has sent to a follower that still lags.", nil,
+		func() (most float64) {
+			for _, f := range c.followers() {
+				most = max(most, float64(f.Copies))
+			}
+			return most
+		})
 	gauge("kvorum_snapshot_age_seconds", "Age of the newest snapshot; -1 without one.", nil, c.fsm.snapshots.age)
 }
 

@@ -104,6 +104,7 @@ func TestBoundedReadsDoNotWaitAcrossRegions(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newDistantShard(t, 3, 60*time.Millisecond, time.Millisecond)
 		s.allReady()
+		time.Sleep(time.Second) // so that the first read cannot use the round from the replica's start
 		stop, done := writeBeside(s.nodes[0], 1, 10*time.Millisecond, func(err error) { t.Error(err) })
 		for _, c := range s.nodes[:2] {
 			read := func() error {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -22,7 +21,6 @@ const (
 	linkGood uint64 = iota
 	linkSuspected
 	linkSlow
-	linkRefused // the replica accepts no more entries from this term's leader
 )
 
 // These are the durations that slowLeaderCheck uses, as multiples of the heartbeat timeout.
@@ -44,15 +42,15 @@ var errSlowLink = errors.New("message refused because the sender's link is very 
 // SLOWLINKS.md has the rules.
 type slowLeaderCheck struct {
 	*env
-	role      *role
-	peers     *controlPeers
-	elections *elections
-	timeout   time.Duration // the heartbeat timeout
-	avoided   slowMembers
-	commits   commitDelay
+	role     *role
+	peers    *controlPeers
+	failover *failover
+	timeout  time.Duration // the heartbeat timeout
+	avoided  slowMembers
+	commits  commitDelay
 
-	suspected, slow, refused timedTerm
-	replaced                 atomic.Value // id of the last leader that was refused
+	suspected, slow timedTerm
+	replaced        atomic.Value // id of the last leader that was refused
 
 	// The fields below are used only by run.
 
@@ -115,9 +113,7 @@ func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
 		s.suspected.set(r.CurrentTerm(), s.timeout)
 	}
 	switch {
-	case s.refused.is(f.term):
-		out.answer, out.index = linkRefused, r.LastIndex()
-	case s.slow.is(f.term):
+	case s.slow.is(f.term), s.failover.refused.is(f.term):
 		out.answer = linkSlow
 	case s.suspected.is(f.term):
 		out.answer = linkSuspected
@@ -145,7 +141,7 @@ func (s *slowLeaderCheck) run() {
 			// has helped
 			s.noReplacementUntil = time.Time{}
 		}
-		if leader == "" || leader == s.cfg.ID || s.refused.is(term) {
+		if leader == "" || leader == s.cfg.ID || s.failover.refused.is(term) {
 			continue
 		}
 		if s.isPrompt(leader, term) {
@@ -202,27 +198,9 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 		s.avoided.add(leader)
 		s.noReplacementUntil = time.Now().Add(uselessTimeouts * s.timeout)
 	}
-	s.replace(r, probe, term)
-}
-
-// replace starts to refuse the leader's messages, and starts an election if this replica can win
-// it. If no replica starts one, raft's own timeout triggers the election later.
-func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
-	leader, self := probe.suspect.id, s.cfg.ID
 	s.replaced.Store(leader)
-	s.refused.set(term, refusalTimeouts*s.timeout)
-	wouldVote := func(id string, reply controlFrame) bool {
-		return reply.answer == linkRefused && cmp.Or(cmp.Compare(reply.index, r.LastIndex()), cmp.Compare(self, id)) < 0
-	}
-	if !s.awaitMajority(probe, term, wouldVote, s.timeout/2) {
-		return
-	}
-	if instance := s.guard.Instance(); instance != nil && instance.Raft().CurrentTerm() == term {
-		// If this replica is already a candidate whose pre-votes were refused, it would wait for
-		// its election timeout. Make it a follower first, so that it can start a new election now.
-		instance.EndCandidacy(s.ctx, leader, term)
-		s.elections.call(s.ctx, instance)
-	}
+	s.failover.refused.set(term, refusalTimeouts*s.timeout)
+	s.failover.due.Send()
 }
 
 // awaitMajority asks the others for their findings until a majority agrees, or the time is over.
@@ -242,9 +220,9 @@ func (s *slowLeaderCheck) awaitMajority(probe linkProbe, term uint64, agrees agr
 func (s *slowLeaderCheck) refuse(rpc raft.RPC) (isRefused bool) {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		isRefused = s.refused.is(request.Term)
+		isRefused = s.failover.refused.is(request.Term)
 	case *raft.RequestPreVoteRequest:
-		isRefused = s.refused.isSet() && s.replaced.Load() == string(request.ID)
+		isRefused = s.failover.refused.isSet() && s.replaced.Load() == string(request.ID)
 	}
 	if isRefused {
 		rpc.Respond(nil, errSlowLink)

@@ -171,12 +171,61 @@ func TestStatusShowsSnapshotWhileItIsSent(t *testing.T) {
 		disk.hold()
 		s.start(2)
 		eventually(t, "all bytes of a snapshot to be sent", func() bool {
-			sent := leader.Status().SnapshotTransfers
-			return len(sent) == 1 && sent[0].To == "n2" && sent[0].Bytes > 0 && sent[0].SentBytes == sent[0].Bytes
+			f, _ := leader.Status().Follower("n2")
+			return f.SnapshotBytes > 0 && f.SnapshotSentBytes == f.SnapshotBytes && f.Copies == 1
 		})
 		disk.release()
-		eventually(t, "the transfer to end", func() bool { return len(leader.Status().SnapshotTransfers) == 0 })
+		eventually(t, "the follower to be up to date", func() bool {
+			f, _ := leader.Status().Follower("n2")
+			return f == wire.Follower{ID: "n2"}
+		})
 	})
+}
+
+// The leader takes newer snapshots while the follower is still loading the first snapshot.
+func TestG28LogAfterASnapshotInTransitIsKept(t *testing.T) {
+	for name, test := range map[string]struct {
+		valueBytes   int
+		wantRestores uint64
+	}{"little log": {10, 1}, "more log than the limit": {32 << 10, 2}} {
+		memnet.Run(t, name, func(t *testing.T) {
+			s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
+				cfg.Tuning.TrailingLogs, cfg.Tuning.LogLeastBytes = 2, 64<<10
+			})
+			s.lead(0)
+			s.stop(2)
+			leader := s.nodes[0]
+			writeAndCompact := func(value string) {
+				for range 10 {
+					s.mustPut("k", value)
+				}
+				_, err := leader.Snapshot(t.Context())
+				must(t, err)
+			}
+			writeAndCompact("first")
+			disk := &gate{}
+			t.Cleanup(disk.release)
+			s.prepared = func(_ int, c *Controller) {
+				c.stores.Log.LogStore = heldDeletion{c.stores.Log.LogStore, disk}
+			}
+			disk.hold()
+			s.start(2)
+			eventually(t, "the snapshot to be restored", func() bool { return s.nodes[2].fsm.restores.Load() == 1 })
+			for range 3 {
+				writeAndCompact(strings.Repeat("x", test.valueBytes))
+				time.Sleep(10 * time.Second)
+			}
+			if f, _ := leader.Status().Follower("n2"); f.LagSeconds < 10 {
+				t.Errorf("after 30 s the leader reports %+v", f)
+			}
+			disk.release()
+			s.mustPut("k", "last")
+			s.allSee("k", "last")
+			if restores := s.nodes[2].fsm.restores.Load(); restores != test.wantRestores {
+				t.Errorf("the follower has restored %d snapshots, want %d", restores, test.wantRestores)
+			}
+		})
+	}
 }
 
 // TestLargeEntriesReachAFollower that lacks more of them than fit into a message.

@@ -94,7 +94,7 @@ func (c *Controller) Status() wire.NodeStatus {
 	}
 	s.Operations, s.HandoverSeconds = c.metrics.operations.Load(), time.Duration(c.leadership.handover.Load()).Seconds()
 	s.ReplicaID, s.Configuration = c.cfg.ID, wire.ShardMembers(v.Configuration())
-	s.SnapshotTransfers = c.guard.Traffic.SentSnapshots.Progress()
+	s.Followers, s.CommitWaitSeconds = c.followers(), c.commitWait().Seconds()
 	s.SlowLinks = c.slowLeader.avoided.nodes()
 	if r := c.guard.Raft(); r != nil {
 		s.Role = roleName(r.State())
@@ -103,6 +103,23 @@ func (c *Controller) Status() wire.NodeStatus {
 		s.SnapshotIndex, _, _ = c.stores.Snapshots.Newest() // 0 if the snapshots cannot be read
 	}
 	return s
+}
+
+// followers says how far the other members are behind. It returns nil unless this replica leads.
+func (c *Controller) followers() []wire.Follower {
+	if instance := c.guard.Instance(); instance != nil {
+		return instance.Followers()
+	}
+	return nil
+}
+
+// commitWait returns a lower bound on how long the leader's oldest uncommitted entry has waited, or
+// 0 if this replica is not the leader.
+func (c *Controller) commitWait() time.Duration {
+	if r := c.guard.Raft(); ledTerm(r) != 0 {
+		return c.slowLeader.commits.sample(r)
+	}
+	return 0
 }
 
 func roleName(s raft.RaftState) string {

@@ -16,7 +16,7 @@ type Tuning struct {
 	ElectionTimeout    time.Duration `name:"election-timeout" default:"1s" group:"raft" help:"A candidate that does not win within this time tries again."`
 	LeaderLeaseTimeout time.Duration `name:"leader-lease-timeout" default:"1s" group:"raft" help:"A leader that reaches no majority for this long steps down."`
 	CommitTimeout      time.Duration `name:"commit-timeout" default:"100ms" hidden:"" help:"How soon an idle leader tells followers the newest commit index. Linearizable reads at a follower do not wait for it."`
-	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" hidden:"" help:"I/O deadline of one Raft message; snapshots get more, depending on their size."`
+	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" hidden:"" help:"A Raft message is sent again if it makes no progress for this long."`
 	MaxAppendEntries   int           `name:"max-append-entries" default:"0" hidden:"" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, depending on the available memory."`
 
 	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" hidden:"" help:"How often to check whether a snapshot is due (the actual interval is random, between one and two times this value)."`

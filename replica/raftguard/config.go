@@ -47,13 +47,16 @@ type Config struct {
 	// Refuse is called for incoming messages before raft sees them. It returns true if it has
 	// answered the message itself, which then does not reach raft.
 	Refuse      func(raft.RPC) bool
-	RPCTimeout  time.Duration
+	RPCTimeout  time.Duration // how long a message and its reply may make no progress
 	RetryWindow time.Duration // an election message is retried if it fails within this time
 	// MaxMessageBytes limits the size of incoming messages, except for the content of snapshots,
 	// which is streamed to disk.
 	MaxMessageBytes int64
 	// MessagesInFlight is how many replication messages to a member may be unanswered now.
 	MessagesInFlight func(id string) int
+	// LogBytesForCopies is how much log a leader may keep now for a member that it has sent a
+	// snapshot.
+	LogBytesForCopies func() uint64
 
 	Fail                   func(error) // is called with errors after which the node must stop
 	Logger                 *slog.Logger

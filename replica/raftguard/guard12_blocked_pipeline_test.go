@@ -41,11 +41,12 @@ func TestG12RefusedAppendEndsThePipeline(t *testing.T) {
 	}
 	cfg.MessagesInFlight = func(string) int { return maxMessagesInFlight }
 	p := newPipeline(&transport{
-		cfg:      cfg,
-		early:    new(earlyLog),
-		traffic:  new(Traffic),
-		raft:     new(lateRaft),
-		contacts: newContacts(time.Second),
+		cfg:       cfg,
+		early:     new(earlyLog),
+		traffic:   new(Traffic),
+		raft:      new(lateRaft),
+		followers: &followers{size: new(raftstore.LogSize)},
+		contacts:  newContacts(time.Second),
 	}, "n1", inner)
 	defer p.Close()
 

@@ -45,22 +45,20 @@ func (h *Handle) Raft() *raft.Raft {
 	return nil
 }
 
-// Accept passes an incoming raft connection to the current instance. If there is no running
-// instance, it closes the connection.
-func (h *Handle) Accept(conn net.Conn) {
+// Accept passes a raft connection from the member sender to the current instance. If there is no
+// running instance, it closes the connection.
+func (h *Handle) Accept(conn net.Conn, sender string) {
 	in := h.Instance()
 	if in == nil {
 		conn.Close() // the other side tries again
 		return
 	}
-	select {
-	case in.transport.stream.accept <- conn:
-	case <-in.transport.stream.done.Done():
-		conn.Close()
-	case <-h.ctx.Done():
-		conn.Close()
-	}
+	in.transport.stream.offer(h.ctx, conn, sender)
 }
+
+// Disconnected returns a channel that is closed when the next connection from another member has
+// ended, and raft has handled all its messages.
+func (h *Handle) Disconnected() <-chan struct{} { return h.Traffic.disconnected.Wait() }
 
 // LeaderChanged returns a channel that is closed when raft next reports a new leader.
 func (h *Handle) LeaderChanged() <-chan struct{} { return h.leaderChanged.Wait() }

@@ -50,33 +50,34 @@ func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	config, counter := raft.DefaultConfig(), prometheus.NewCounter(prometheus.CounterOpts{Name: "unused"})
 	config.LocalID, config.HeartbeatTimeout, config.ElectionTimeout = "n2", time.Minute, time.Minute
 	s.Supervisor, err = Start(NewHandle(t.Context(), logger), Config{
-		Raft:             *config,
-		FSM:              new(indexFSM),
-		Members:          members(raft.Voter).Servers,
-		DataDir:          path,
-		Stores:           stores,
-		Log:              s.log,
-		Disk:             disk,
-		Dial:             func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
-		MessagesInFlight: func(string) int { return 2 },
-		Refuse:           func(raft.RPC) bool { return false },
-		DiskStallTimeout: time.Second,
-		RPCTimeout:       5 * time.Second,
-		RetryWindow:      time.Second,
-		MaxMessageBytes:  testMessageBytes,
-		Fail:             func(err error) { t.Error(err) },
-		Logger:           logger,
-		LateSnapshots:    counter,
-		Repairs:          counter,
+		Raft:              *config,
+		FSM:               new(indexFSM),
+		Members:           members(raft.Voter).Servers,
+		DataDir:           path,
+		Stores:            stores,
+		Log:               s.log,
+		Disk:              disk,
+		Dial:              func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
+		MessagesInFlight:  func(string) int { return 2 },
+		LogBytesForCopies: func() uint64 { return 1 << 20 },
+		Refuse:            func(raft.RPC) bool { return false },
+		DiskStallTimeout:  time.Second,
+		RPCTimeout:        5 * time.Second,
+		RetryWindow:       time.Second,
+		MaxMessageBytes:   testMessageBytes,
+		Fail:              func(err error) { t.Error(err) },
+		Logger:            logger,
+		LateSnapshots:     counter,
+		Repairs:           counter,
 	})
 	must(t, err)
 	layer := newTestLayer()
 	layer.cfg.Dial = func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
-		s.handle.Accept(far)
+		s.handle.Accept(far, "n0")
 		return near, nil
 	}
-	s.peer = raft.NewNetworkTransport(layer, 0, 10*time.Second, io.Discard)
+	s.peer = raft.NewNetworkTransport(layer, 0, 0, io.Discard)
 	t.Cleanup(func() {
 		must(t, errors.Join(s.peer.Close(), s.handle.Instance().Close(context.Background()),
 			stores.Close(context.Background())))
@@ -94,10 +95,13 @@ func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	return s, 2, 3
 }
 
-const testMessageBytes = 16 << 20
+const (
+	testMessageBytes = 16 << 20
+	testTimeout      = 5 * time.Second
+)
 
 func newTestLayer() *streamLayer {
-	return newStreamLayer(&Config{MaxMessageBytes: testMessageBytes}, new(atomic.Uint64))
+	return newStreamLayer(&Config{MaxMessageBytes: testMessageBytes, RPCTimeout: testTimeout}, new(Traffic))
 }
 
 // indexFSM is a state machine whose only data is its index.

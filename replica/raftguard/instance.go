@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -21,6 +25,7 @@ const keptConnections = 3
 type Instance struct {
 	transport *transport
 	log       *memberCheckedLog
+	retaining retainingLog
 	tasks     sync.WaitGroup // transport.relay and earlyLog.run
 	closing   sync.Once
 	ended     chan struct{} // closed when all goroutines have ended and closeErr is set
@@ -43,10 +48,12 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 		// the state machine already holds the initial state from the split, or a later state
 		config.NoSnapshotRestoreOnStart = true
 	}
-	early := newEarlyLog(cfg.Log, started, &h.Traffic.idleEnded)
+	progress := &followers{size: s.Log.Size}
+	retaining := retainingLog{cfg.Log, cfg, started, progress}
+	early := newEarlyLog(retaining, started, &h.Traffic.idleEnded)
 	checked := &memberCheckedLog{LogStore: early, raft: started}
 	log := newGuardedLog(h.ctx, cfg, checked, started)
-	t := newTransport(cfg, &h.Traffic, log, early, started)
+	t := newTransport(cfg, &h.Traffic, log, early, progress, started)
 	if err := bootstrap(cfg, &config, t); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -57,7 +64,7 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	}
 	h.observeLeader(r)
 	started.Store(r)
-	in := &Instance{transport: t, log: checked, ended: make(chan struct{})}
+	in := &Instance{transport: t, log: checked, retaining: retaining, ended: make(chan struct{})}
 	in.tasks.Go(func() { early.run(t.stop) })
 	in.tasks.Go(t.relay) // start this last, because the guards in relay need the running raft
 	return in, nil
@@ -150,13 +157,77 @@ func (in *Instance) Deliver(ctx context.Context, command any) bool {
 	return false
 }
 
-// EndCandidacy turns this replica from a candidate back into a follower of the given leader, by
-// giving raft a heartbeat in that leader's name. It gives up when ctx ends, because raft's main
-// loop may be waiting for a failed disk, or may have ended while it waited.
-func (in *Instance) EndCandidacy(ctx context.Context, leader string, term uint64) {
-	if in.Deliver(ctx, &raft.AppendEntriesRequest{RPCHeader: Header(leader), Term: term}) {
-		in.Deliver(ctx, nil) // waits until raft has processed the heartbeat: see awaitMainLoop
+// AwaitMainLoop waits until raft has handled the messages that have reached it so far. It returns
+// false if raft stops or ctx ends first.
+func (in *Instance) AwaitMainLoop(ctx context.Context) bool { return in.Deliver(ctx, nil) }
+
+// StartElection makes this replica a candidate for the term after term, without a pre-vote. It does
+// nothing if the replica has left term, is the leader, or isWanted returns false. No message from
+// another member reaches raft between these checks and the election. leader is the leader of term,
+// or "" if it had none. StartElection reports whether an election has begun.
+func (in *Instance) StartElection(ctx context.Context, term uint64, leader string, isWanted func() bool) bool {
+	r, hasBegun := in.Raft(), make(chan bool, 1)
+	start := func() bool {
+		if !in.AwaitMainLoop(ctx) || r.CurrentTerm() != term || !isWanted() {
+			return false
+		}
+		if r.State() == raft.Candidate && leader != "" {
+			// A candidate whose pre-votes were refused ignores TimeoutNow. A heartbeat in the name
+			// of its leader makes it a follower again.
+			in.Deliver(ctx, &raft.AppendEntriesRequest{RPCHeader: Header(leader), Term: term})
+			in.AwaitMainLoop(ctx)
+		}
+		return r.State() == raft.Follower && r.CurrentTerm() == term &&
+			in.Deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: Header(string(in.transport.cfg.Raft.LocalID))})
 	}
+	select {
+	case in.transport.calls <- func() { hasBegun <- start() }:
+		return <-hasBegun
+	case <-in.transport.stop:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// HasConnectionFrom reports whether an open connection has brought bytes from the member sender
+// within the given time.
+func (in *Instance) HasConnectionFrom(sender string, within time.Duration) bool {
+	return in.transport.stream.hasConnectionFrom(sender, within)
+}
+
+// Followers describes the members that have answered this leader in its current term, sorted by
+// id. It returns nil if this replica is not the leader.
+func (in *Instance) Followers() []wire.Follower {
+	r := in.Raft()
+	term := r.CurrentTerm()
+	return slices.DeleteFunc(in.transport.followers.progress(term, r.CommitIndex()), func(f wire.Follower) bool {
+		return !Replicates(r, term, raft.ServerID(f.ID))
+	})
+}
+
+// HasAnswered reports whether a member has answered this leader in term, within the given time.
+func (in *Instance) HasAnswered(id string, term uint64, within time.Duration) bool {
+	return in.transport.followers.hasAnswered(raft.ServerID(id), term, within)
+}
+
+// FirstEntryForCopies returns the oldest entry that the log keeps for a member that is catching up
+// from a snapshot, or math.MaxUint64 if there is no such member.
+func (in *Instance) FirstEntryForCopies() uint64 {
+	first, _ := in.retaining.FirstIndex() // after an error, first is 0 and excludes no member
+	return in.retaining.firstEntryForCopies(first)
+}
+
+// LastEntry returns the term and the index that raft compares when it is asked for a vote.
+func (in *Instance) LastEntry() (term, index uint64) {
+	stats := in.Raft().Stats() // raft has no other way to tell the term
+	number := func(name string) uint64 {
+		n, _ := strconv.ParseUint(stats[name], 10, 64)
+		return n
+	}
+	if number("last_log_index") < number("last_snapshot_index") {
+		return number("last_snapshot_term"), number("last_snapshot_index")
+	}
+	return number("last_log_term"), number("last_log_index")
 }
 
 // SendTimeoutNow tells a voter to start an election. It needs neither raft's main loop nor the

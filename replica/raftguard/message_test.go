@@ -128,7 +128,7 @@ func FuzzRaftMessage(f *testing.F) {
 				t.Errorf("%d bytes took %d bytes of memory", len(b), taken)
 			}
 		}(allocatedBytes())
-		shape := messageShape{requests: true, values: valueScanner{maxBytes: testMessageBytes}}
+		shape := messageShape{values: valueScanner{maxBytes: testMessageBytes}}
 		if shape.check(append([]byte{kind % 3}, b...)) != nil {
 			return
 		}
@@ -170,7 +170,7 @@ func requestBytes(kind byte, request any) []byte {
 // Correct messages pass however they are cut into pieces, and the check finds the end of each.
 func TestShapeOfCorrectMessages(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shape := messageShape{requests: true, values: valueScanner{maxBytes: 1 << 18}}
+		shape := messageShape{values: valueScanner{maxBytes: 1 << 18}}
 		for range 3 {
 			data := slices.Repeat([]byte{0xc9}, rapid.SampledFrom([]int{0, 31, 32, 255, 256, 1 << 16}).Draw(t, "bytes"))
 			entry := &raft.Log{Index: rapid.Uint64().Draw(t, "index"), Term: math.MaxUint64, AppendedAt: time.Now()}
@@ -205,8 +205,10 @@ func TestLengthsAreCheckedBeforeRaftDecodes(t *testing.T) {
 		} {
 			layer := newTestLayer()
 			far, near := net.Pipe()
-			conn, err := layer.keep(near, accepted)
-			must(t, err)
+			conn := net.Conn(newDialedConn(near, layer))
+			if accepted {
+				conn = newAcceptedConn(near, layer, "n0")
+			}
 			go func() {
 				_, _ = io.WriteString(far, message)
 				far.Close()
@@ -214,7 +216,7 @@ func TestLengthsAreCheckedBeforeRaftDecodes(t *testing.T) {
 			if got, err := io.ReadAll(conn); err == nil || len(got) > 0 {
 				t.Errorf("raft got %q, %v", got, err)
 			}
-			layer.Close()
+			conn.Close()
 		}
 	}
 }
@@ -222,7 +224,7 @@ func TestLengthsAreCheckedBeforeRaftDecodes(t *testing.T) {
 func TestManyShortStringsCountAgainstTheLimit(t *testing.T) {
 	message := requestBytes(0, slices.Repeat([]string{"0123456789"}, 100))
 	for limit, isRefused := range map[int]bool{len(message) - 1: false, len(message) - 2: true} {
-		shape := messageShape{requests: true, values: valueScanner{maxBytes: int64(limit)}}
+		shape := messageShape{values: valueScanner{maxBytes: int64(limit)}}
 		if err := shape.check(slices.Repeat(message, 2)); (err != nil) != isRefused {
 			t.Errorf("a value of %d bytes, with a limit of %d: %v", len(message)-1, limit, err)
 		}

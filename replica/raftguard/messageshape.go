@@ -82,6 +82,23 @@ func (s *valueScanner) scan(b []byte) (n int, ended bool, err error) {
 	return n, false, nil
 }
 
+// scanReplies consumes all of b, and removes the progress bytes between its values. It returns the
+// number of bytes that remain at the start of b.
+func (s *valueScanner) scanReplies(b []byte) (kept int, err error) {
+	for rest := b; len(rest) > 0; {
+		if rest[0] == progressByte && s.bytesSoFar == 0 {
+			rest = rest[1:]
+			continue
+		}
+		n, _, err := s.scan(rest)
+		if err != nil {
+			return 0, err
+		}
+		kept, rest = kept+copy(b[kept:], rest[:n]), rest[n:]
+	}
+	return kept, nil
+}
+
 func (s *valueScanner) takeByteOfHead(b byte) (err error) {
 	s.bytesSoFar++
 	if s.head.lengthBytes > 0 {
@@ -104,11 +121,10 @@ func (s *valueScanner) takeByteOfHead(b byte) (err error) {
 	return nil
 }
 
-// messageShape checks everything that a raft connection receives, before raft decodes it. A request
-// consists of a type byte and one MessagePack value. A reply consists of two values.
+// messageShape checks the requests that a raft connection receives, before raft decodes them. A
+// request consists of a type byte and one MessagePack value.
 type messageShape struct {
 	values        valueScanner
-	requests      bool // this side accepted the connection, so it receives requests rather than replies
 	inContent     bool
 	ofSnapshot    bool   // the current request is an InstallSnapshotRequest
 	request       []byte // the bytes of that request so far, if ofSnapshot is set
@@ -125,7 +141,7 @@ func (m *messageShape) check(b []byte) error {
 			b, m.snapshotBytes = b[skipped:], m.snapshotBytes-skipped
 			continue
 		}
-		if m.requests && !m.inContent { // raft reads the type as one byte, whatever it is
+		if !m.inContent { // raft reads the type as one byte, whatever it is
 			b, m.inContent, m.ofSnapshot = b[1:], true, b[0] == installSnapshotType
 			continue
 		}
@@ -139,6 +155,9 @@ func (m *messageShape) check(b []byte) error {
 	}
 	return m.err
 }
+
+// isInsideRequest reports whether a request has begun to arrive, and is not complete yet.
+func (m *messageShape) isInsideRequest() bool { return m.inContent || m.snapshotBytes > 0 }
 
 func (m *messageShape) endContent() error {
 	m.inContent = false

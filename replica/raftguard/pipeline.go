@@ -147,6 +147,7 @@ func (p *pipeline) relay() {
 		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
 		if !last {
 			p.t.contacts.answered(p.to, answer.Request(), answer.Start())
+			p.t.followers.noteReply(p.to, answer.Request(), answer.Response(), answer.Start())
 		}
 		select {
 		case p.answers <- answer:

@@ -2,13 +2,8 @@ package raftguard
 
 import (
 	"io"
-	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/kvorum/kvorum/client/wire"
 )
 
 // answerLateSnapshot acknowledges a snapshot without installing it if this replica already has all
@@ -102,51 +97,4 @@ func (r *checkedReader) Read(b []byte) (int, error) {
 		}()
 	}
 	return r.passed.Read(b)
-}
-
-// SentSnapshots tracks the snapshots that this replica is sending, because raft does not report
-// their progress.
-type SentSnapshots struct {
-	mu  sync.Mutex
-	all []*sentSnapshot // oldest first
-}
-
-// sentSnapshot counts the bytes that the transport reads from a snapshot.
-type sentSnapshot struct {
-	content io.Reader
-	to      string
-	size    int64
-	sent    atomic.Int64
-}
-
-// Read implements io.Reader.
-func (s *sentSnapshot) Read(b []byte) (int, error) {
-	n, err := s.content.Read(b)
-	s.sent.Add(int64(n))
-	return n, err
-}
-
-// track calls send, and includes the transfer to the replica named to in Progress until send
-// returns. send must read the snapshot from the reader that it is given.
-func (s *SentSnapshots) track(to string, size int64, content io.Reader, send func(io.Reader) error) error {
-	one := &sentSnapshot{content: content, to: to, size: size}
-	s.mu.Lock()
-	s.all = append(s.all, one)
-	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.all = slices.DeleteFunc(s.all, func(other *sentSnapshot) bool { return other == one })
-	}()
-	return send(one)
-}
-
-// Progress lists the snapshots, oldest first.
-func (s *SentSnapshots) Progress() (all []wire.SnapshotTransfer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, one := range s.all {
-		all = append(all, wire.SnapshotTransfer{To: one.to, SentBytes: one.sent.Load(), Bytes: one.size})
-	}
-	return all
 }

@@ -2,12 +2,8 @@ package raftguard
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net"
-	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,92 +16,94 @@ import (
 // snapshot that it is receiving, and with a frozen or unreachable peer that would take several RPC
 // timeouts.
 type streamLayer struct {
-	cfg      *Config
-	received *atomic.Uint64 // counts the bytes of incoming requests
-	accept   chan net.Conn
-	done     context.Context // cancelled by Close, which also aborts all dials
-	end      context.CancelFunc
+	cfg     *Config
+	traffic *Traffic
+	started time.Time
+	accept  chan *acceptedConn
+	done    context.Context // cancelled by Close, which also aborts all dials
+	end     context.CancelFunc
 
 	mu struct {
 		sync.Mutex
-		conns map[*raftConn]struct{}
+		conns map[net.Conn]struct{} // each is an *acceptedConn or a *dialedConn
 	}
 }
 
-func newStreamLayer(cfg *Config, received *atomic.Uint64) *streamLayer {
-	s := &streamLayer{cfg: cfg, received: received, accept: make(chan net.Conn)}
+func newStreamLayer(cfg *Config, traffic *Traffic) *streamLayer {
+	s := &streamLayer{cfg: cfg, traffic: traffic, started: time.Now(), accept: make(chan *acceptedConn)}
 	s.done, s.end = context.WithCancel(context.Background())
-	s.mu.conns = map[*raftConn]struct{}{}
+	s.mu.conns = map[net.Conn]struct{}{}
 	return s
 }
 
-// raftConn is a connection that its layer can close.
-type raftConn struct {
-	net.Conn
-	layer    *streamLayer
-	accepted bool
-	shape    messageShape
-}
+// now returns a monotonic time that fits into an atomic integer.
+func (s *streamLayer) now() time.Duration { return time.Since(s.started) }
 
-// Read implements net.Conn. It checks the received bytes with messageShape, and closes an accepted
-// connection that misses the deadline of setReadDeadline.
-func (c *raftConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if c.accepted {
-		c.layer.received.Add(uint64(n))
-	}
-	if refusal := c.shape.check(b[:n]); refusal != nil {
-		return 0, refusal
-	}
-	if c.accepted && errors.Is(err, os.ErrDeadlineExceeded) {
-		c.Conn.Close()
-	}
-	return n, err
-}
-
-// Close implements net.Conn.
-func (c *raftConn) Close() error {
-	c.layer.mu.Lock()
-	delete(c.layer.mu.conns, c)
-	c.layer.mu.Unlock()
-	return c.Conn.Close()
-}
-
-func (s *streamLayer) keep(conn net.Conn, accepted bool) (net.Conn, error) {
-	c := &raftConn{Conn: conn, layer: s, accepted: accepted}
-	c.shape = messageShape{requests: accepted, values: valueScanner{maxBytes: s.cfg.MaxMessageBytes}}
+// keep registers a new connection, or closes it if the layer is closed.
+func (s *streamLayer) keep(conn net.Conn) (net.Conn, error) {
 	s.mu.Lock()
 	over := s.done.Err() != nil
 	if !over {
-		s.mu.conns[c] = struct{}{}
+		s.mu.conns[conn] = struct{}{}
 	}
 	s.mu.Unlock()
 	if over {
 		conn.Close()
 		return nil, net.ErrClosed
 	}
-	return c, nil
+	return conn, nil
 }
 
-// Dial implements raft.StreamLayer.
-func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.done, timeout)
+func (s *streamLayer) forget(conn net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.mu.conns, conn)
+}
+
+// Dial implements raft.StreamLayer. Raft's timeout is always 0; see newTransport.
+func (s *streamLayer) Dial(address raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.done, s.cfg.RPCTimeout)
 	defer cancel()
 	conn, err := s.cfg.Dial(ctx, string(address))
 	if err != nil {
 		return nil, err
 	}
-	return s.keep(conn, false)
+	return s.keep(newDialedConn(conn, s))
+}
+
+// offer waits until Accept takes a connection from the member sender. It closes the connection if
+// the layer is closed or ctx ends first.
+func (s *streamLayer) offer(ctx context.Context, conn net.Conn, sender string) {
+	select {
+	case s.accept <- newAcceptedConn(conn, s, sender):
+	case <-s.done.Done():
+		conn.Close()
+	case <-ctx.Done():
+		conn.Close()
+	}
 }
 
 // Accept implements net.Listener. Connections come from Handle.Accept, which outlives an instance.
 func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.accept:
-		return s.keep(conn, true)
+		return s.keep(conn)
 	case <-s.done.Done():
 		return nil, net.ErrClosed
 	}
+}
+
+// hasConnectionFrom reports whether an open connection has brought bytes from sender within the
+// given time.
+func (s *streamLayer) hasConnectionFrom(sender string, within time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for conn := range s.mu.conns {
+		if c, ok := conn.(*acceptedConn); ok && c.sender == sender && s.now()-time.Duration(c.readAt.Load()) < within {
+			return true
+		}
+	}
+	return false
 }
 
 // Close implements net.Listener.
@@ -113,44 +111,12 @@ func (s *streamLayer) Close() error {
 	s.mu.Lock()
 	s.end()
 	conns := s.mu.conns
-	s.mu.conns = map[*raftConn]struct{}{}
+	s.mu.conns = map[net.Conn]struct{}{}
 	s.mu.Unlock()
-	for c := range conns {
-		c.Conn.Close()
+	for conn := range conns {
+		conn.Close()
 	}
 	return nil
-}
-
-// snapshotReader adds a timeout to the reading of a snapshot that a peer sends. Raft reads the
-// snapshot on its main loop, without a deadline. If the sender or the network failed during the
-// transfer, the replica could neither vote nor follow a leader until the kernel gave up on the
-// connection.
-type snapshotReader struct {
-	io.Reader
-	layer *streamLayer
-	most  time.Duration // the longest wait for the next bytes
-}
-
-// Read implements io.Reader. It cannot tell which connection carries the snapshot, so it sets the
-// deadline on all accepted connections. That may close idle connections, which is harmless because
-// their senders dial again.
-func (r snapshotReader) Read(b []byte) (int, error) {
-	r.layer.setReadDeadline(time.Now().Add(r.most))
-	n, err := r.Reader.Read(b)
-	r.layer.setReadDeadline(time.Time{})
-	return n, err
-}
-
-// setReadDeadline sets the deadline for the next bytes on all accepted connections; the zero time
-// removes it.
-func (s *streamLayer) setReadDeadline(deadline time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.mu.conns {
-		if c.accepted {
-			_ = c.SetReadDeadline(deadline) // fails only if the connection is closed
-		}
-	}
 }
 
 // Addr implements net.Listener. Raft takes this as its own address, which is the replica's id.

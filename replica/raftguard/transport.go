@@ -20,10 +20,10 @@ var errDiskNotOK = errors.New("this node's disk is not ok: its raft messages are
 // its transport are replaced.
 type Traffic struct {
 	ReceivedBytes atomic.Uint64 // total size of the Raft requests received
-	SentSnapshots SentSnapshots
 
-	idleEnded await.Broadcast // fires when the log has new entries, and when a transfer begins
-	transfers atomic.Int32    // the number of leadership transfers in progress
+	disconnected await.Broadcast // fires when a connection from another member has ended
+	idleEnded    await.Broadcast // fires when the log has new entries, and when a transfer begins
+	transfers    atomic.Int32    // the number of leadership transfers in progress
 }
 
 // transport adds the guards to raft's NetworkTransport. Incoming messages pass through the guards
@@ -34,32 +34,37 @@ type Traffic struct {
 // in the meantime.
 type transport struct {
 	*raft.NetworkTransport
-	cfg      *Config
-	traffic  *Traffic
-	raft     *lateRaft
-	log      guardedLog
-	early    *earlyLog // the earlyLog that log wraps
-	stream   *streamLayer
-	stop     chan struct{} // closed when raft has stopped
-	inbound  chan raft.RPC
-	contacts *contacts
-	check    messageCheck // used only by relay
+	cfg       *Config
+	traffic   *Traffic
+	raft      *lateRaft
+	log       guardedLog
+	early     *earlyLog // the earlyLog that log wraps
+	stream    *streamLayer
+	stop      chan struct{} // closed when raft has stopped
+	inbound   chan raft.RPC
+	contacts  *contacts
+	followers *followers
+	calls     chan func()  // functions that relay runs between two messages
+	check     messageCheck // used only by relay
 }
 
 const replicateRetry = 50 * time.Millisecond
 
-func newTransport(cfg *Config, traffic *Traffic, log guardedLog, early *earlyLog, started *lateRaft) *transport {
-	stream := newStreamLayer(cfg, &traffic.ReceivedBytes)
+func newTransport(
+	cfg *Config, traffic *Traffic, log guardedLog, early *earlyLog, followers *followers, started *lateRaft,
+) *transport {
+	stream := newStreamLayer(cfg, traffic)
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:          stream,
 		MaxPool:         keptConnections,
 		MaxRPCsInFlight: maxMessagesInFlight,
-		Timeout:         cfg.RPCTimeout,
+		Timeout:         0, // the connections have their own deadlines; see conn.go
 		Logger:          NewLogger(cfg.Logger).Named("transport"),
 	})
 	return &transport{
 		NetworkTransport: inner, cfg: cfg, traffic: traffic, raft: started, log: log, early: early, stream: stream,
 		stop: make(chan struct{}), inbound: make(chan raft.RPC), contacts: newContacts(cfg.Raft.LeaderLeaseTimeout),
+		followers: followers, calls: make(chan func()),
 	}
 }
 
@@ -79,6 +84,8 @@ func (t *transport) relay() {
 		select {
 		case <-t.stop:
 			return
+		case call := <-t.calls:
+			call()
 		case rpc := <-inner:
 			if t.early.refuseUnsynced(rpc) {
 				continue
@@ -86,9 +93,6 @@ func (t *transport) relay() {
 			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) ||
 				t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
-			}
-			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-				rpc.Reader = snapshotReader{rpc.Reader, t.stream, t.cfg.RPCTimeout}
 			}
 			t.openVote(rpc)
 			limitCommitIndex(rpc) // must come first, because the next two calls may clear PrevLogEntry
@@ -158,6 +162,9 @@ func (t *transport) AppendEntries(
 			sent := time.Now()
 			err = t.NetworkTransport.AppendEntries(id, target, args, resp)
 			t.early.holdReply(args, resp)
+			if err == nil {
+				t.followers.noteReply(id, args, resp, sent)
+			}
 			if err == nil && resp.Success && !isHeartbeat(args) {
 				t.contacts.answered(id, args, sent)
 			}
@@ -214,7 +221,10 @@ func (t *transport) InstallSnapshot(
 	if t.isTermOver(args.Term) {
 		return errTermOver
 	}
-	return t.traffic.SentSnapshots.track(string(id), args.Size, data, func(data io.Reader) error {
-		return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	var err error
+	t.followers.trackSnapshot(id, args, data, func(data io.Reader) bool {
+		err = t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+		return err == nil && resp.Success
 	})
+	return err
 }

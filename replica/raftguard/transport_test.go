@@ -2,15 +2,11 @@ package raftguard
 
 import (
 	"errors"
-	"io"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
@@ -104,20 +100,5 @@ func TestLongMessageIsShortened(t *testing.T) {
 		if shorten(args); len(args.Entries) != c.want {
 			t.Errorf("%d entries of %d bytes: %d are sent, want %d", c.entries, c.size, len(args.Entries), c.want)
 		}
-	}
-}
-
-func TestSentBytesOfASnapshotAreCounted(t *testing.T) {
-	var s SentSnapshots
-	err := s.track("n4~a", 10, strings.NewReader("0123456789"), func(content io.Reader) error {
-		_, _ = content.Read(make([]byte, 4))
-		got, want := s.Progress(), []wire.SnapshotTransfer{{To: "n4~a", SentBytes: 4, Bytes: 10}}
-		if !slices.Equal(got, want) {
-			t.Errorf("%+v, want %+v", got, want)
-		}
-		return io.ErrClosedPipe
-	})
-	if err != io.ErrClosedPipe || len(s.Progress()) > 0 {
-		t.Errorf("after a failure: %v, %+v", err, s.Progress())
 	}
 }

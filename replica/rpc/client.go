@@ -2,8 +2,10 @@ package rpc
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"net/http"
+	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
@@ -22,6 +24,9 @@ type ClientConfig struct {
 	Security *peer.Security // nil: no TLS
 	Dial     peer.DialFunc  // default: network.Dial
 	Logger   *slog.Logger
+	// Nodes returns a new slice with the nodes of the cluster and their current addresses. If it is
+	// nil, no connection is relayed around a broken link.
+	Nodes func() []wire.Member
 
 	Budget        *budget.Budget // limits the memory for streamed replies
 	MaxValueBytes int64          // largest value that this node takes
@@ -33,6 +38,7 @@ type Client struct {
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
 	streams    keyStreams
+	endChecks  context.CancelFunc // ends the checks of detours
 
 	budget        *budget.Budget
 	maxValueBytes int64
@@ -42,6 +48,11 @@ type Client struct {
 func NewClient(cfg ClientConfig) *Client {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{dialer: dialer{cfg: cfg}, budget: cfg.Budget, maxValueBytes: cfg.MaxValueBytes}
+	c.dialer.detours = &detours{
+		self: cfg.Self.Node, nodes: cfg.Nodes, reaches: c.dialer.reaches, closeIdle: c.closeIdle,
+		started: time.Now(), links: map[string]*link{},
+	}
+	c.dialer.detours.ctx, c.endChecks = context.WithCancel(context.Background())
 	c.streams.open = endpoint.openStream
 	c.dialer.adopt(cfg.Self.ClusterID)
 	for pool := range c.transports {
@@ -52,11 +63,19 @@ func NewClient(cfg ClientConfig) *Client {
 
 // Close closes the idle connections, and each key stream after its last request.
 func (c *Client) Close() {
+	c.endChecks()
 	c.streams.close()
+	c.closeIdle()
+}
+
+func (c *Client) closeIdle() {
 	for _, transport := range c.transports {
 		transport.CloseIdleConnections()
 	}
 }
+
+// RelayedNodes returns the sorted names of the nodes that are reached only through a third node.
+func (c *Client) RelayedNodes() []string { return c.dialer.detours.relayed() }
 
 // ClusterID returns the id of the cluster, or "" if it is not known yet.
 func (c *Client) ClusterID() string { return c.dialer.clusterID() }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 )
@@ -28,6 +29,7 @@ const (
 type dialer struct {
 	cfg        ClientConfig
 	handshakes handshakes
+	detours    *detours
 	cluster    atomic.Pointer[string]    // the cluster's id; nil until it is known
 	warned     atomic.Pointer[time.Time] // when explain last logged a contact with another cluster
 }
@@ -60,8 +62,11 @@ func (d *dialer) dial(ctx context.Context, to endpoint) (net.Conn, error) {
 		}
 		defer end()
 	}
-	conn, theirs, err := d.handshake(ctx, to)
+	conn, theirs, err := d.handshake(ctx, to, d.detours.relayFor(to.node))
 	if err != nil {
+		if to.node != "" {
+			d.detours.suspect(to.node)
+		}
 		return nil, d.explain(err)
 	}
 	if theirs.ClusterID != "" && d.clusterID() == "" {
@@ -77,13 +82,32 @@ func (d *dialer) dial(ctx context.Context, to endpoint) (net.Conn, error) {
 		conn.Close()
 		return nil, d.explain(err)
 	}
-	return conn, nil
+	if to.node == "" {
+		return conn, nil
+	}
+	return d.detours.watch(to.node, conn), nil
 }
 
-func (d *dialer) handshake(ctx context.Context, to endpoint) (net.Conn, peer.Identity, error) {
-	self := d.cfg.Self
+// handshake connects to a node: through relay, or directly if relay is the zero value.
+func (d *dialer) handshake(ctx context.Context, to endpoint, relay wire.Member) (net.Conn, peer.Identity, error) {
+	self, target := d.cfg.Self, peer.Target{Address: to.address, Node: to.node, Dial: d.cfg.Dial}
 	self.ClusterID = d.clusterID()
-	return d.cfg.Security.Dial(ctx, self, peer.API, peer.Target{Address: to.address, Node: to.node, Dial: d.cfg.Dial})
+	if relay.ID != "" {
+		through := peer.Target{Address: relay.PeerAddress, Node: relay.ID, Dial: d.cfg.Dial}
+		target.Dial = d.cfg.Security.Through(self, through, to.node)
+	}
+	return d.cfg.Security.Dial(ctx, self, peer.API, target)
+}
+
+// reaches implements detours.reaches.
+func (d *dialer) reaches(ctx context.Context, node, relay wire.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, _, err := d.handshake(ctx, endpoint{node: node.ID, address: node.PeerAddress}, relay)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
 }
 
 // chooseAmongSeeds asks all seeds for their cluster id, and adopts the id that more than half of
@@ -96,7 +120,7 @@ func (d *dialer) chooseAmongSeeds(ctx context.Context) error {
 	var asking sync.WaitGroup
 	for n, address := range d.cfg.Seeds {
 		asking.Go(func() {
-			if conn, theirs, err := d.handshake(ctx, endpoint{address: address}); err == nil {
+			if conn, theirs, err := d.handshake(ctx, endpoint{address: address}, wire.Member{}); err == nil {
 				ids[n] = theirs.ClusterID
 				conn.Close()
 			}

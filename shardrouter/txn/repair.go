@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,11 +16,14 @@ const (
 	// abandonedAge is the age at which a shard's leader considers a lock or decision abandoned by
 	// its coordinator, and starts to repair the transaction.
 	abandonedAge = time.Second
-	// inheritedLockAge replaces abandonedAge for a lock that was taken before the current leader's
-	// term. It is shorter because the previous leader has probably failed, and may also have been
-	// the transaction's coordinator.
+	// inheritedLockAge replaces abandonedAge for a lock that was taken before the latest election
+	// that this node knows of, in any shard. It is shorter because the previous leader has probably
+	// failed, and may also have been the transaction's coordinator.
 	inheritedLockAge = 100 * time.Millisecond
-	repairInterval   = 250 * time.Millisecond
+	// repairInterval is the time between two searches for abandoned transactions. While this node
+	// has locks, the interval is busyRepairInterval.
+	repairInterval     = 250 * time.Millisecond
+	busyRepairInterval = 50 * time.Millisecond
 	// repairTimeout limits one attempt to repair a transaction, so that a later attempt can try a
 	// new leader.
 	repairTimeout = 2 * time.Second
@@ -45,8 +49,9 @@ func repairLoop(ctx context.Context, s *steps) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	var busy sync.Map // the set of repairGroups that are being repaired
+	elections := electionWatch{terms: map[wire.Shard]uint64{}}
 	for ctx.Err() == nil {
-		for group, repairs := range findRepairs(s) {
+		for group, repairs := range findRepairs(s, elections.sinceLatest(s.dir.Locals())) {
 			if _, isBusy := busy.LoadOrStore(group, true); isBusy {
 				continue
 			}
@@ -55,19 +60,41 @@ func repairLoop(ctx context.Context, s *steps) {
 				runRepairs(ctx, repairs)
 			})
 		}
-		await.Sleep(ctx, repairInterval)
+		if slices.ContainsFunc(s.dir.Locals(), func(t kv.Target) bool { return t.Local.View().HasLocks() }) {
+			await.Sleep(ctx, busyRepairInterval)
+		} else {
+			await.Sleep(ctx, repairInterval)
+		}
 	}
 }
 
+// electionWatch notices when a shard with a local replica gets a new leader.
+type electionWatch struct {
+	terms  map[wire.Shard]uint64
+	latest time.Time
+}
+
+// sinceLatest returns how long ago a call first saw the current term of any of the replicas.
+func (w *electionWatch) sinceLatest(locals []kv.Target) time.Duration {
+	for _, t := range locals {
+		term := t.Local.View().Term()
+		if before, known := w.terms[t.Shard]; known && term > before {
+			w.latest = time.Now()
+		}
+		w.terms[t.Shard] = term
+	}
+	return time.Since(w.latest)
+}
+
 // findRepairs returns the repairs needed in the shards that this node leads.
-func findRepairs(s *steps) map[repairGroup][]repair {
+func findRepairs(s *steps, sinceElection time.Duration) map[repairGroup][]repair {
 	found := map[repairGroup][]repair{}
 	for _, holder := range s.dir.Locals() {
 		local := holder.Local
 		if !local.Leading() {
 			continue
 		}
-		for _, t := range oldLocks(local) {
+		for _, t := range oldLocks(local, sinceElection) {
 			primary, err := s.dir.Routing().ShardOf(t.primary)
 			if err != nil {
 				continue // the table is not known yet
@@ -101,18 +128,18 @@ type lockedTransaction struct {
 	keys    [][]byte // locked in this shard
 }
 
-func oldLocks(local kv.LocalReplica) (old []*lockedTransaction) {
+func oldLocks(local kv.LocalReplica, sinceElection time.Duration) (old []*lockedTransaction) {
 	found := map[store.TransactionID]*lockedTransaction{}
 	view := local.View()
 	if !view.HasLocks() {
 		return nil
 	}
 	for _, l := range view.Locks() {
-		limit := abandonedAge
-		if l.Since <= view.ElapsedBeforeTerm() {
+		age, limit := local.Age(l.Since), abandonedAge
+		if l.Since <= view.ElapsedBeforeTerm() || age > sinceElection {
 			limit = inheritedLockAge
 		}
-		if local.Age(l.Since) < limit {
+		if age < limit {
 			continue
 		}
 		if found[l.ID] == nil {

@@ -94,6 +94,9 @@ func (s *Schedule) IsSecured() bool { return slices.Contains(s.Flags, "--secret-
 type KnownFailure struct {
 	Oracle string `json:"oracle"`
 	Text   string `json:"text"` // a part of the failure's description
+	// Fixed, if not "", is an oracle that must not fail. The schedule was found for a bug that made
+	// this oracle fail, and still shows another bug.
+	Fixed string `json:"fixed,omitempty"`
 }
 
 // Matches reports whether a failure is the known failure. It returns false if k is nil.

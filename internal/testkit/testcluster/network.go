@@ -73,6 +73,10 @@ func (m *machine) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return c.Dial(ctx, address)
 	}
 	to, _, _ := strings.Cut(address, ":")
+	if c.Links.isBroken(m.Host, to) {
+		<-ctx.Done()
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
+	}
 	c.Links.mu.Lock()
 	defer c.Links.mu.Unlock()
 	if c.Links.isCut(m.Host, to) {
@@ -99,6 +103,7 @@ type Links struct {
 	all      []link
 	slow     atomic.Value // host
 	hanging  atomic.Value // host
+	broken   atomic.Value // [2]string: two hosts
 
 	callFaults atomic.Pointer[callFaults]
 }
@@ -132,6 +137,15 @@ func (l *Links) SlowDown(host string) { l.slow.Store(host) }
 // Hang keeps the connections of one host open, but they carry no more requests; "": no host.
 func (l *Links) Hang(host string) { l.hanging.Store(host) }
 
+// Break makes the link between two hosts lose everything silently, and repairs the link that was
+// broken before; "", "": no link.
+func (l *Links) Break(a, b string) { l.broken.Store([2]string{a, b}) }
+
+func (l *Links) isBroken(from, to string) bool {
+	hosts := l.broken.Load()
+	return hosts == [2]string{from, to} || hosts == [2]string{to, from}
+}
+
 func (l *Links) isCut(from, to string) bool {
 	return slices.Contains(l.minority, from) != slices.Contains(l.minority, to)
 }
@@ -143,7 +157,7 @@ type link struct {
 }
 
 func (c link) Write(p []byte) (int, error) {
-	if host := c.links.hanging.Load(); host == c.from || host == c.to {
+	if host := c.links.hanging.Load(); host == c.from || host == c.to || c.links.isBroken(c.from, c.to) {
 		return len(p), nil
 	}
 	if c.links.slow.Load() != c.from {

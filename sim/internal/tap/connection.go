@@ -229,6 +229,9 @@ func (c *connection) requested(q *request) error {
 	return nil
 }
 
+// progressByte is what the receiver of a long request sends between two replies.
+const progressByte = 0xc1
+
 // listener decodes the next message of the other node. It returns its length, or 0 if it is not
 // complete.
 func (c *connection) listener(d *direction) (int, error) {
@@ -255,6 +258,10 @@ func (c *connection) listener(d *direction) (int, error) {
 	}
 	if c.greeting.kind == kindControl {
 		return c.controlled(d.buf), nil
+	}
+	if !d.hasErr && d.buf[0] == progressByte {
+		c.report.reach("progress of a long message reported")
+		return 1, nil
 	}
 	n, err := d.scan.next(d.buf)
 	if n == 0 || err != nil {

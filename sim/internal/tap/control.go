@@ -6,20 +6,23 @@ import (
 )
 
 // These constants describe the control connections of kvorum's peer port. A frame consists of a
-// kind byte, a request number and three more numbers, all big-endian. The tap deliberately does not
+// kind byte, a request number and four more numbers, all big-endian. The tap deliberately does not
 // share this code with kvorum.
 const (
 	kindControl       = 3
-	controlFrameBytes = 1 + 4*8
+	controlFrameBytes = 1 + 5*8
 	controlConfirm    = 1
 	controlReadIndex  = 2
-	controlProbe      = 5    // its last number is the length of the padding that follows
+	controlProbe      = 5    // its third number is the length of the padding that follows
+	controlSuspicion  = 7    // its second number is the term of the suspected leader
+	controlCommit     = 8    // its second and third number are the leader's term and commit index
 	controlReply      = 0x80 // added to the kind of the request
-	// The three numbers of a readIndexReply are the answer, the term, and the commit index.
+	// The first three numbers of a readIndexReply are the answer, the term, and the commit index.
 	readIndexReply = controlReadIndex | controlReply
 
-	answerYes     = 1 // for a ReadIndex request: a majority has confirmed the leader's term
-	answerWitness = 3 // the asking replica may collect the majority's confirmations itself
+	answerYes      = 1 // for a ReadIndex request: a majority has confirmed the leader's term
+	answerWitness  = 3 // the asking replica may collect the majority's confirmations itself
+	answerSuspects = 3 // this answer to controlSuspicion, and any higher one, says that the replica suspects
 )
 
 // readQuestion is a request on a control connection, and what was known when it was sent.
@@ -33,7 +36,12 @@ type readQuestion struct {
 // or 0 if it is not complete.
 func (c *connection) controlRequest(b []byte) int {
 	length := c.recordControl(b)
-	if length == 0 || (b[0] != controlConfirm && b[0] != controlReadIndex) {
+	if length > 0 && b[0] == controlCommit {
+		s := c.shards.get(c.greeting.shard)
+		s.report.reach("commit notice")
+		s.checkReadIndex(c.greeting.from, c.greeting.to, controlNumber(b, 2), controlNumber(b, 3))
+	}
+	if length == 0 || !slices.Contains([]byte{controlConfirm, controlReadIndex, controlSuspicion}, b[0]) {
 		return length
 	}
 	known := c.shards.get(c.greeting.shard).known
@@ -46,7 +54,7 @@ func (c *connection) controlRequest(b []byte) int {
 // returns the frame's length, or 0 if the frame is not complete.
 func (c *connection) controlled(b []byte) int {
 	length := c.recordControl(b)
-	if length == 0 || (b[0] != controlConfirm|controlReply && b[0] != readIndexReply) {
+	if length == 0 || !slices.Contains([]byte{controlConfirm, controlReadIndex, controlSuspicion}, b[0]^controlReply) {
 		return length
 	}
 	s, from, to := c.shards.get(c.greeting.shard), c.greeting.from, c.greeting.to
@@ -56,6 +64,10 @@ func (c *connection) controlled(b []byte) int {
 	index := controlNumber(b, 3)
 	delete(c.questions, controlNumber(b, 0))
 	switch {
+	case b[0] == controlSuspicion|controlReply:
+		if n := s.known.node(from); answer >= answerSuspects && !slices.Contains(n.suspectsWith[q.term], to) {
+			n.suspectsWith[q.term] = append(n.suspectsWith[q.term], to)
+		}
 	case b[0] != readIndexReply && answer == answerYes:
 		s.checkWitness(to, q.term, q)
 	case b[0] == readIndexReply && answer == answerYes:
@@ -106,8 +118,9 @@ func (s *shard) checkAsker(name string, term, index uint64, q readQuestion) {
 	}
 }
 
-// checkReadIndex checks the commit index that a leader sends to a follower for its reads. The
-// follower treats it as committed if its own entry with this index is of the leader's term.
+// checkReadIndex checks the commit index that a leader sends to a follower for its reads, or in a
+// commit notice. The follower treats it as committed if its own entry with this index is of the
+// leader's term.
 func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
 	t := s.known.terms[term]
 	if t != nil && index > s.known.node(leader).commitIndex {
@@ -115,14 +128,14 @@ func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
 	}
 	if told := s.known.node(leader).commitIndex; index > told && (t == nil || !s.known.commitsAfterChange(t, index)) {
 		s.fail("raft-commit",
-			"%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only",
+			"%s, which leads in term %d, tells %s outside Raft that %d is committed, and may know that of %d only",
 			leader, term, follower, index, told)
 	}
 	if t != nil {
 		s.announced(t, index)
 		if have, ok := t.log[index]; ok && have != term {
 			s.fail("raft-commit",
-				"%s, which leads in term %d, tells %s for a read that %d is committed, where its entry is of term %d",
+				"%s, which leads in term %d, tells %s outside Raft that %d is committed, where its entry is of term %d",
 				leader, term, follower, index, have)
 		}
 	}

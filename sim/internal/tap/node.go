@@ -7,19 +7,21 @@ import (
 
 // node records what one replica has sent, and therefore must have stored.
 type node struct {
-	name            string
-	term            uint64            // highest term that it has sent
-	termBeforeStart uint64            // highest term that it had sent before its last start
-	repliedTerm     uint64            // highest term in a reply since its last start
-	votes           map[uint64]string // candidate that it voted for (possibly itself), by term
-	lastVoteTerm    uint64            // highest term in votes
-	candidateIn     map[uint64]bool   // terms in which it asked for votes
-	preVoteIn       map[uint64]bool   // terms for which it asked for pre-votes
-	gotTimeoutNow   bool              // has received TimeoutNow, so it needs no pre-vote
-	commitIndex     uint64            // highest commit index that a leader sent to it
-	starts          int
-	wrongDisk       bool // its disk is empty or belongs to another node
-	removed         bool // its host has deleted the replica
+	name              string
+	term              uint64              // highest term that it has sent
+	termBeforeStart   uint64              // highest term that it had sent before its last start
+	repliedTerm       uint64              // highest term in a reply since its last start
+	votes             map[uint64]string   // candidate that it voted for (possibly itself), by term
+	lastVoteTerm      uint64              // highest term in votes
+	candidateIn       map[uint64]bool     // terms in which it asked for votes
+	preVoteIn         map[uint64]bool     // terms for which it asked for pre-votes
+	gotTimeoutNow     bool                // has received TimeoutNow, so it needs no pre-vote
+	unusedTimeoutNows int                 // TimeoutNow messages to it for which no election was seen
+	suspectsWith      map[uint64][]string // by term: the nodes that have told it that they suspect the leader
+	commitIndex       uint64              // highest commit index that a leader sent to it
+	starts            int
+	wrongDisk         bool // its disk is empty or belongs to another node
+	removed           bool // its host has deleted the replica
 
 	// log has the entries that the node certainly has, by index.
 	log   map[uint64]heldEntry
@@ -46,12 +48,13 @@ func (p position) upToDate(with position) bool {
 // newNode returns a node without any entries or promises.
 func newNode(name string, previous func(index, term uint64) (uint64, bool)) *node {
 	return &node{
-		name:        name,
-		previous:    previous,
-		votes:       map[uint64]string{},
-		candidateIn: map[uint64]bool{},
-		preVoteIn:   map[uint64]bool{},
-		log:         map[uint64]heldEntry{},
+		name:         name,
+		previous:     previous,
+		votes:        map[uint64]string{},
+		candidateIn:  map[uint64]bool{},
+		preVoteIn:    map[uint64]bool{},
+		suspectsWith: map[uint64][]string{},
+		log:          map[uint64]heldEntry{},
 	}
 }
 
@@ -81,6 +84,7 @@ func (n *node) forget() {
 	fresh := newNode(n.name, n.previous)
 	fresh.starts, fresh.wrongDisk = n.starts, n.wrongDisk
 	fresh.candidateIn, fresh.preVoteIn, fresh.gotTimeoutNow = n.candidateIn, n.preVoteIn, n.gotTimeoutNow
+	fresh.unusedTimeoutNows, fresh.suspectsWith = n.unusedTimeoutNows, n.suspectsWith
 	*n = *fresh
 }
 

@@ -24,6 +24,10 @@ func violations() map[string]func(p *play) {
 			p.tap.Sent(p.link("a", "b"), false, append([]byte{requestVote}, pack(&q)...), 0)
 		},
 		"raft-protocol: c1": func(p *play) { p.tap.Sent(p.link("a", "b"), false, []byte{0, 0xc1}, 0) },
+		"raft-disruption: only 1 voters suspect": func(p *play) {
+			p.control("b", "c", controlSuspicion, [3]uint64{0, 2}, [3]uint64{})
+			p.ask("b", "c", requestVote, request{Term: 3, LastLogIndex: 9, LastLogTerm: 2, LeadershipTransfer: true})
+		},
 		"raft-wrong-disk: b has another disk": func(p *play) {
 			p.tap.Forget(0, "b")
 			p.tap.SetWrongDisk(0, "b", true)

@@ -101,6 +101,10 @@ func Oracles() []Doc {
 				"confirmed it only if no later leader was there before it was asked. It leaves the counting only to " +
 				"a replica that has its term and its members (rules W1 to W5)",
 		},
+		{
+			"raft-disruption",
+			"a node skips the pre-vote only if a leader has asked it to, or a majority suspects the leader (rule F3)",
+		},
 		{"raft-term-back", "a node never sends a lower term than before, not even after a restart"},
 		{"raft-vote-twice", "a node votes only once in a term; a candidate's vote for itself counts"},
 		{
@@ -224,6 +228,9 @@ func Probes() []Doc {
 		{"leader elected again", "the same node was elected twice in a row"},
 		{"leader learns from a reply that it is deposed", "a follower's reply had a later term"},
 		{"leader restarted", "the current leader stopped and started again"},
+		{"election because a majority suspects the leader", "the followers replaced a dead, silent or slow leader"},
+		{"commit notice", "the leader of a quiet shard told a follower its commit index"},
+		{"progress of a long message reported", "a Raft message took longer than a fifth of --rpc-timeout"},
 		{"leadership transfer asked for (TimeoutNow)", "a leader asked another node to take over"},
 		{
 			"majority has entries of former terms only, not committed",

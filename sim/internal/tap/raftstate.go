@@ -174,12 +174,15 @@ func (s *raftState) wrongDisk(q *request) string {
 	return ""
 }
 
+// firstElection is the term of the first leader of a shard.
+const firstElection = 2
+
 // mayBeCandidate reports whether node n may have been a candidate in the term. A node asks for
 // votes only after it has asked for pre-votes, unless it is the only voter, has received
-// TimeoutNow, or starts the first election of its shard.
+// TimeoutNow, suspects its leader together with others, or starts the first election of its shard.
 func (s *raftState) mayBeCandidate(n *node, term uint64) bool {
-	const firstElection = 2
 	return term == firstElection || n.preVoteIn[term] || n.candidateIn[term] || n.gotTimeoutNow ||
+		len(n.suspectsWith[term-1]) > 0 ||
 		slices.ContainsFunc(s.configurations, func(c *configuration) bool { return len(c.voters) == 1 })
 }
 

@@ -88,7 +88,8 @@ func TestRecordedNodesViolateNothing(t *testing.T) {
 	w := watch(recorded(t), func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) })
 	for _, probe := range []string{
 		"leader elected", "vote granted", "one entry sent", "pipelined request", "InstallSnapshot sent",
-		"snapshot sent as a whole", "leader restarted", "pre-vote denied to a stale log",
+		"snapshot sent as a whole", "node restarted", "pre-vote denied to a stale log", "commit notice",
+		"election because a majority suspects the leader",
 	} {
 		if w.Reach()[probe] == 0 {
 			t.Errorf("never seen: %s", probe)

@@ -73,6 +73,7 @@ func (s *shard) requested(c *connection, q *request) {
 	case timeoutNow:
 		s.report.reach("leadership transfer asked for (TimeoutNow)")
 		s.known.node(q.to).gotTimeoutNow = true
+		s.known.node(q.to).unusedTimeoutNows++
 	case requestPreVote:
 		s.report.reach("pre-vote asked for")
 		s.known.node(q.from).preVoteIn[q.Term] = true

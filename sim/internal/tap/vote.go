@@ -2,6 +2,7 @@ package tap
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
@@ -10,6 +11,9 @@ import (
 // voteRequested handles a vote request. A node that asks for votes also votes for itself.
 func (s *shard) voteRequested(q *request) {
 	n := s.known.node(q.from)
+	if q.LeadershipTransfer && !n.candidateIn[q.Term] {
+		s.checkElectionWithoutPreVote(n, q)
+	}
 	n.candidateIn[q.Term] = true
 	if _, begun := s.known.elections[q.Term]; !begun {
 		s.known.elections[q.Term] = s.report.now
@@ -25,6 +29,24 @@ func (s *shard) voteRequested(q *request) {
 		s.report.explain([]proof{hasEntry(q.from, mine.index, mine.term), s.report.isCurrent},
 			"%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
 		s.fail("raft-forgot", "the candidate had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
+	}
+}
+
+// checkElectionWithoutPreVote checks that a leader has asked for the election, or that a majority
+// suspects the leader (rule F3). It accepts a majority of any configuration, because the candidate
+// may not know the newest configuration.
+func (s *shard) checkElectionWithoutPreVote(n *node, q *request) {
+	suspicious := 1 + len(n.suspectsWith[q.Term-1])
+	isMajority := func(c *configuration) bool { return suspicious >= c.quorum() }
+	switch {
+	case q.Term == firstElection:
+	case slices.ContainsFunc(s.known.configurations, isMajority):
+		s.report.reach("election because a majority suspects the leader")
+	case n.unusedTimeoutNows > 0:
+		n.unusedTimeoutNows--
+	default:
+		s.fail("raft-disruption", "only %d voters suspect the leader, and no leader has asked for this election: %s",
+			suspicious, q)
 	}
 }
 

@@ -103,7 +103,7 @@ func (p *play) control(from, to string, kind byte, request, reply [3]uint64) {
 	n := uint64(len(p.ends))
 	p.tap.open(n, 7080)
 	frame := func(b []byte, kind byte, numbers [3]uint64) []byte {
-		b, _ = binary.Append(append(b, kind), binary.BigEndian, append([]uint64{1}, numbers[:]...))
+		b, _ = binary.Append(append(b, kind), binary.BigEndian, []uint64{1, numbers[0], numbers[1], numbers[2], 0})
 		return b
 	}
 	p.tap.Sent(n, false, frame(helloBytes(kindControl, from, to), kind, request), 0)
