@@ -85,7 +85,7 @@ install_packages() {
 	local need missing=()
 	for need in ab:apache2-utils busybox:busybox-static chromium curl docker:docker.io fusermount3:fuse3 \
 		gcc haproxy jq losetup:mount make mkfs.ext4:e2fsprogs nft:nftables node:nodejs npm nsenter:util-linux \
-		tc:iproute2 tsc:node-typescript wrk; do
+		prometheus tc:iproute2 tsc:node-typescript wrk; do
 		command -v "${need%:*}" >/dev/null || missing+=("${need#*:}")
 	done
 	for need in include/stdio.h:libc6-dev share/dict/words:wamerican share/fonts/truetype/dejavu:fonts-dejavu-core; do
