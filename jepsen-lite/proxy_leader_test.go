@@ -183,18 +183,19 @@ func (p *haproxyCluster) nextLeader(
 }
 
 // TestWritesWaitForTheElection kills a leader and immediately sends writes for its shard to
-// HAProxy, the router and each running node. The election takes longer than one with the default
-// settings whose first vote fails. All writes must wait for it, and none may be refused.
+// HAProxy, the router and each running node. The election takes 2 s, because one follower is
+// paused for that long. All writes must wait for it, and none may be refused.
 func TestWritesWaitForTheElection(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
-	// A follower starts an election after 2.2 to 4.4 s without a leader. Requests wait up to 8 s
-	// for a leader.
+	// With these timeouts, the pause of a follower has no other effect. Requests wait up to 8 s.
 	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms",
 		"--leader-lease-timeout=2200ms")
 	for shard := range wire.Shard(size(1, 3)) {
 		leader, err := p.Leader(ctx, shard)
 		check(t, err)
+		paused := p.Others(leader)[0]
+		check(t, paused.Pause(ctx))
 		check(t, leader.Kill())
 		fronts := []*cluster.Node{p.h.Front, p.r.Front}
 		for _, n := range p.Nodes {
@@ -215,6 +216,7 @@ func TestWritesWaitForTheElection(t *testing.T) {
 				}
 			})
 		}
+		check(t, errors.Join(cluster.Sleep(ctx, 2*time.Second), paused.Resume()))
 		sending.Wait()
 		list := sorted(took)
 		t.Logf("after the death of %s: %d writes waited %v to %v",

@@ -7,11 +7,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
@@ -60,7 +62,7 @@ func repliesAreRightWithWrongMaps(ctx context.Context, t *testing.T, p *haproxyC
 		run.judge(ctx, t, p.h) // HAProxy did go by this map
 		t.Logf("map %s: %d requests, %d wrong answers", name, run.n.Load(), run.wrong.Load())
 	}
-	onlyReadsReuseConnections(ctx, t, p.h)
+	onlyRepeatableRequestsReuseConnections(ctx, t, p.h)
 	check(t, p.r.Start())
 	check(t, cluster.WaitFor(ctx, "the router to repair the map", func(ctx context.Context) error {
 		return checkMap(ctx, p.h)
@@ -129,10 +131,12 @@ func setMap(ctx context.Context, t *testing.T, h *cluster.HAProxy, row func(slot
 	}
 }
 
-// onlyReadsReuseConnections checks that no backend for writes keeps a connection for the next
-// request. This includes the backend for slots without a row.
-func onlyReadsReuseConnections(ctx context.Context, t *testing.T, h *cluster.HAProxy) {
+// onlyRepeatableRequestsReuseConnections checks that no backend for other writes keeps a connection
+// for the next request. This includes the backend for slots without a row.
+func onlyRepeatableRequestsReuseConnections(ctx context.Context, t *testing.T, h *cluster.HAProxy) {
 	t.Helper()
+	_, err := h.Front.Do(ctx, http.MethodPut, "/v1/kv/reused", []byte("v"), wire.HeaderIdempotencyKey, "reused")
+	check(t, err)
 	text, err := h.Ask(ctx, "show servers conn", "")
 	check(t, err)
 	var column int
@@ -151,11 +155,11 @@ func onlyReadsReuseConnections(ctx context.Context, t *testing.T, h *cluster.HAP
 		}
 	}
 	for backend, idle := range kept {
-		if reads := backend == "reads"; reads != (idle > 0) {
+		if reuses := backend == "reads" || backend == "repeatable"; reuses != (idle > 0) {
 			t.Errorf("HAProxy keeps %d idle connections of %s", idle, backend)
 		}
 	}
-	if len(kept) != 4 {
+	if len(kept) != 5 {
 		t.Errorf("show servers conn lists %v", kept)
 	}
 }

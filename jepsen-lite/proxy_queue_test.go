@@ -28,7 +28,7 @@ func TestQueuesAreBounded(t *testing.T) {
 	h := p.h
 	h.SetEnv("KVORUM_LB_SERVER_CONNECTIONS=2")
 	// The servers must stay up although they do not answer, because this test is about the queue.
-	check(t, h.Replace("fall 1 rise 1 observe layer4", "fall 1000 rise 1 observe layer4"))
+	check(t, h.Replace("fall 3 rise 1 observe layer4", "fall 1000 rise 1 observe layer4"))
 	check(t, h.Replace("timeout server 15s", "timeout server 5s"))
 	p.start(ctx, t)
 	check(t, cluster.WaitFor(ctx, "a write", func(ctx context.Context) error {
@@ -101,7 +101,7 @@ func wantQueueFull(ctx context.Context, t *testing.T, method string, sent int) {
 	h := p.h
 	h.SetEnv("KVORUM_LB_SERVER_CONNECTIONS=2")
 	for old, replacement := range map[string]string{
-		"fall 1 rise 1 observe":   "fall 1000 rise 1 observe", // servers stay up, however silent
+		"fall 3 rise 1 observe":   "fall 1000 rise 1 observe", // servers stay up, however silent
 		"fall 2 rise 1 on-marked": "fall 1000 rise 1 on-marked",
 		"timeout queue 2s":        "timeout queue 30s",
 		"timeout server 15s":      "timeout server 30s",
