@@ -67,7 +67,7 @@ func (r *runner) connect(ctx context.Context, target driver.Target) (err error) 
 	if r.maxStale > 0 {
 		target.GetQuery = "?consistency=bounded&max_stale=" + r.maxStale.String()
 	}
-	target.NoRetries = r.noRetries
+	target.NoRetries, target.WriteIDs = r.noRetries, r.writeIDs
 	open := r.cluster.Direct
 	if r.library {
 		open = r.cluster.Library

@@ -55,6 +55,7 @@ type side struct {
 	pause     time.Duration // see load.Plan
 	library   bool          // all clients share the system's Go client
 	noRetries bool          // see driver.Target
+	writeIDs  bool          // see driver.Target
 	oneKey    bool          // all requests are for the same key
 	entry     entry
 	maxStale  time.Duration // max_stale of gets; 0 means linearizable gets
@@ -204,12 +205,14 @@ func (o *options) nodeScenario() scenario {
 		entry     entry
 	}{
 		{"put", load.Put, leader}, {"put-forwarded", load.Put, anyNode}, {"put-haproxy", load.Put, haproxy},
+		{"put-haproxy-ids", load.Put, haproxy},
 		{"get", load.Get, leader}, {"get-forwarded", load.Get, anyNode}, {"get-haproxy", load.Get, haproxy},
 	} {
 		for _, nodes := range []int{3, 9} {
 			d := o.side(row.operation, 64*nodes).at(row.entry).as(fmt.Sprint(row.name, "-", nodes))
 			d.keys, d.shards, d.evenShards = 1000*nodes, nodes, true
 			d.layout.Nodes, d.layout.CPUPercent = nodes, 12
+			d.writeIDs = row.name == "put-haproxy-ids"
 			sides = append(sides, d.on("kvorum")...)
 		}
 	}

@@ -45,7 +45,7 @@ func TestScenariosMeasureAllGoals(t *testing.T) {
 			})
 		}
 	}
-	const goals = 58
+	const goals = 59
 	table := results.Table()
 	if judged := strings.Count(table, "reached") + strings.Count(table, "missed"); judged != goals {
 		t.Errorf("%d of %d goals are judged:\n%s", judged, goals, table)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/bench/load"
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // HTTP speaks kvorum's API in HTTP/1.1, without pipelining. It does not use the client of net/http,
@@ -23,8 +25,9 @@ func HTTP(target Target, clients int) (*Pool, error) {
 
 type httpClient struct {
 	*sockets
-	batch []byte
-	reply httpReply
+	batch   []byte
+	writeID wire.WriteID // of the last put
+	reply   httpReply
 }
 
 func (c *httpClient) Get(ctx context.Context, key []byte) ([]byte, error) {
@@ -68,6 +71,10 @@ func (c *httpClient) send(ctx context.Context, key, body []byte) error {
 	r := append(c.request, " HTTP/1.1\r\nHost: 127.0.0.1"...)
 	if c.target.Token != "" {
 		r = append(append(r, "\r\nAuthorization: Bearer "...), c.target.Token...)
+	}
+	if c.target.WriteIDs && body != nil {
+		c.writeID = client.NextWriteID(c.writeID)
+		r = append(append(r, "\r\n"+wire.HeaderWriteID+": "...), c.writeID.String()...)
 	}
 	if body != nil {
 		r = strconv.AppendInt(append(r, "\r\nContent-Length: "...), int64(len(body)), 10)

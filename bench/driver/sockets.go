@@ -22,6 +22,7 @@ type Target struct {
 	TLS       *tls.Config // nil: none
 	Token     string
 	GetQuery  string // query string for HTTP gets, including the question mark
+	WriteIDs  bool   // each HTTP put has a write id
 	NoRetries bool   // the Go client of kvorum makes one attempt, so its writes have no write ids
 }
 

@@ -130,7 +130,10 @@ func nodeRows() (rows []row) {
 			s.title, "nodes", s.variant + "-9", Rate, reference{"kvorum" + s.variant + "-3", "3 nodes"}, s.goal,
 		})
 	}
-	return rows
+	return append(rows, row{
+		"3 nodes: puts with write ids through HAProxy", "nodes", "-put-haproxy-ids-3", Rate,
+		reference{"kvorum-put-3", "puts at the leader"}, atLeast(0.8),
+	})
 }
 
 func largeClusterRows() []row {
