@@ -148,12 +148,12 @@ microbench: ## the Go benchmarks; BENCH=regexp
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(PACKAGES)
 
 fuzz: ## each fuzz target; FUZZTIME=10s FUZZ=regexp
-	@failed=; for package in $$($(GO) list $(PACKAGES)); do \
-		grep -qs '^func Fuzz' "$$($(GO) list -f '{{.Dir}}' $$package)"/*_test.go || continue; \
-		tests=$$($(GO) test -vet=off -list '$(FUZZ)' $$package) || failed="$$failed $$package"; \
+	@failed=; for package in $$($(GO) list -f '{{.Dir}}' $(PACKAGES)); do \
+		grep -qs '^func Fuzz' $$package/*_test.go || continue; \
+		tests=$$($(GO) test -C $$package -vet=off -list '$(FUZZ)') || failed="$$failed $$package"; \
 		for target in $$(echo "$$tests" | grep '^Fuzz'); do \
 			echo "$$package $$target"; \
-			$(GO) test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package || failed="$$failed $$target"; \
+			$(GO) test -C $$package -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) || failed="$$failed $$target"; \
 		done; \
 	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
