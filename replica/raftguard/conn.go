@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -122,8 +121,10 @@ type dialedConn struct {
 	net.Conn
 	layer *streamLayer
 
-	reading struct {
-		sync.Mutex
+	// readLock is full while reading is in use. It is no mutex because it is held while time
+	// passes, and the virtual time of tests stands still while a goroutine waits for a mutex.
+	readLock chan struct{}
+	reading  struct {
 		replies valueScanner
 		unread  []byte // parts of replies that watchWrite has read
 		err     error  // the first error, which every later Read returns
@@ -135,7 +136,7 @@ type dialedConn struct {
 }
 
 func newDialedConn(conn net.Conn, layer *streamLayer) *dialedConn {
-	c := &dialedConn{Conn: conn, layer: layer}
+	c := &dialedConn{Conn: conn, layer: layer, readLock: make(chan struct{}, 1)}
 	c.reading.replies.maxBytes = layer.cfg.MaxMessageBytes
 	c.watchdog = time.AfterFunc(time.Hour, c.watchWrite)
 	c.watchdog.Stop()
@@ -144,8 +145,8 @@ func newDialedConn(conn net.Conn, layer *streamLayer) *dialedConn {
 
 // Read implements net.Conn. Raft calls it only while it waits for a reply.
 func (c *dialedConn) Read(b []byte) (n int, err error) {
-	c.reading.Lock()
-	defer c.reading.Unlock()
+	c.readLock <- struct{}{}
+	defer func() { <-c.readLock }()
 	if len(c.reading.unread) > 0 {
 		n = copy(b, c.reading.unread)
 		c.reading.unread = c.reading.unread[n:]
@@ -157,7 +158,7 @@ func (c *dialedConn) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// readReplies reads once, and removes the progress bytes from b. The caller holds c.reading.
+// readReplies reads once, and removes the progress bytes from b. The caller holds readLock.
 func (c *dialedConn) readReplies(b []byte, timeout time.Duration) (int, error) {
 	if c.reading.err != nil {
 		return 0, c.reading.err
@@ -194,11 +195,13 @@ func (c *dialedConn) watchWrite() {
 	if !c.isWriting.Load() {
 		return
 	}
-	if c.reading.TryLock() { // otherwise Read is waiting, and notices the progress
+	select {
+	case c.readLock <- struct{}{}:
 		var buffer [64]byte
 		n, _ := c.readReplies(buffer[:], time.Millisecond) // the next Read gets a lasting error again
 		c.reading.unread = append(c.reading.unread, buffer[:n]...)
-		c.reading.Unlock()
+		<-c.readLock
+	default: // Read is waiting, and notices the progress
 	}
 	timeout := c.layer.cfg.RPCTimeout
 	if left := timeout - (c.layer.now() - time.Duration(c.progressAt.Load())); left > 0 {

@@ -116,6 +116,24 @@ func TestG27DeadlineLimitsOnlyTheTimeWithoutProgress(t *testing.T) {
 	}
 }
 
+func TestWriteMayEndWhileItsWatchdogReads(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		own, other := net.Pipe()
+		conn := newDialedConn(own, newTestLayer())
+		defer conn.Close()
+		go func() {
+			time.Sleep(testTimeout/reportsPerTimeout + time.Microsecond)
+			_, _ = other.Read(make([]byte, 1))
+			time.Sleep(testTimeout / 2)
+			_, _ = other.Write([]byte{1})
+		}()
+		_, err := conn.Write([]byte{1})
+		must(t, err)
+		_, err = conn.Read(make([]byte, 1))
+		must(t, err)
+	})
+}
+
 // isTimeout looks at the text, because raft's codec does not wrap errors.
 func isTimeout(err error) bool {
 	return err != nil && bytes.Contains([]byte(err.Error()), []byte(os.ErrDeadlineExceeded.Error()))

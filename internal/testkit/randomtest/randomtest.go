@@ -15,7 +15,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,6 +62,7 @@ func Run[S any](t *testing.T, counts Counts, scenarios *rapid.Generator[S], run 
 		setFlag(t, "rapid.seed", strconv.FormatUint(seed, 10))
 		rapid.Check(t, func(draws *rapid.T) {
 			scenario := scenarios.Draw(draws, "scenario")
+			defer time.AfterFunc(longestScenario, func() { reportHang(scenario) }).Stop()
 			var err error
 			memnet.Test(t, func(t *testing.T) { err = run(t, scenario) })
 			if err != nil {
@@ -70,6 +73,23 @@ func Run[S any](t *testing.T, counts Counts, scenarios *rapid.Generator[S], run 
 			return
 		}
 	}
+}
+
+// longestScenario is the real time after which a scenario is considered to hang.
+const longestScenario = 3 * time.Minute
+
+// reportHang ends the process. It prints only the goroutines that keep virtual time from passing,
+// because they would be hard to find among the thousands that a panic prints.
+func reportHang(scenario any) {
+	fmt.Printf("this scenario has not ended within %v:\n%+v\n\n", longestScenario, scenario)
+	stacks := make([]byte, 64<<20)
+	for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+		header, _, _ := strings.Cut(stack, "\n")
+		if strings.Contains(header, "synctest bubble") && !strings.Contains(header, "(durable)") {
+			fmt.Printf("%s\n\n", stack)
+		}
+	}
+	os.Exit(1)
 }
 
 // newSeed returns a seed that is short enough to type, and is never 0.
