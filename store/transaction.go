@@ -18,7 +18,7 @@ package store
 // MaxTransactionReads bounds the values that a transaction reads in a shard, in bytes.
 const MaxTransactionReads = 4 << 20
 
-// TransactionID is random, and different for each attempt.
+// TransactionID is different for each attempt. The state machine does not interpret it.
 type TransactionID [16]byte
 
 // Decision says what a transaction does. The numbers are part of the format.

@@ -47,6 +47,7 @@ func run(t *testing.T, name string, test func(*testing.T, *cluster)) {
 			for i := range c.shards {
 				c.shards[i] = &shard{
 					number:  i,
+					term:    1,
 					hook:    &c.hook,
 					machine: store.New(),
 					started: time.Now().Add(-time.Second),
@@ -153,6 +154,7 @@ type shard struct {
 	kv.Replica
 	kv.LocalReplica
 	number  int
+	term    uint64
 	hook    *func(step) error
 	machine *store.StateMachine
 	started time.Time
@@ -174,15 +176,23 @@ func (s *shard) apply(c store.Command) store.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entry := store.Entry{
-		Stopwatch: store.Reading{Term: 1, Elapsed: uint64(s.Age(0).Milliseconds())},
+		Stopwatch: store.Reading{Term: s.term, Elapsed: uint64(s.Age(0).Milliseconds())},
 		Commands:  []store.Command{c},
 	}
 	entry.Time = s.wallClock()
-	results, err := s.machine.Apply(s.View().Index()+1, 1, store.AppendEntry(nil, entry))
+	results, err := s.machine.Apply(s.View().Index()+1, s.term, store.AppendEntry(nil, entry))
 	if err != nil {
 		panic(err) // the coordinator has sent what would stop all replicas
 	}
 	return results[0]
+}
+
+// startTerm applies the first entry of a new leader.
+func (s *shard) startTerm() {
+	s.mu.Lock()
+	s.term++
+	s.mu.Unlock()
+	s.apply(store.Command{Kind: store.CommandTick})
 }
 
 func (s *shard) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv.Applied, error) {

@@ -51,7 +51,7 @@ func New(shards Shards, dir Directory, timeout, readAttempt time.Duration) *Coor
 func (c *Coordinator) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { c.forgetter.run(ctx) })
-	repairLoop(ctx, c.steps)
+	repairLoop(ctx, c.steps, c.timeout)
 	running.Wait()
 }
 

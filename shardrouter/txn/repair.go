@@ -14,7 +14,8 @@ import (
 
 const (
 	// abandonedAge is the age at which a shard's leader considers a lock or decision abandoned by
-	// its coordinator, and starts to repair the transaction.
+	// its coordinator, and starts to repair the transaction. The locks of a large transaction get
+	// more time; see transferTimeOf.
 	abandonedAge = time.Second
 	// inheritedLockAge replaces abandonedAge for a lock that was taken before the latest election
 	// that this node knows of, in any shard. It is shorter because the previous leader has probably
@@ -44,14 +45,15 @@ type repairGroup struct {
 type repair func(ctx context.Context)
 
 // repairLoop completes or aborts transactions whose coordinator seems to have failed. It finds them
-// by their old locks and decisions in the shards that this node leads.
-func repairLoop(ctx context.Context, s *steps) {
+// by their old locks and decisions in the shards that this node leads. timeout is the time after
+// which a coordinator gives up.
+func repairLoop(ctx context.Context, s *steps, timeout time.Duration) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	var busy sync.Map // the set of repairGroups that are being repaired
 	elections := electionWatch{terms: map[wire.Shard]uint64{}}
 	for ctx.Err() == nil {
-		for group, repairs := range findRepairs(s, elections.sinceLatest(s.dir.Locals())) {
+		for group, repairs := range findRepairs(s, elections.sinceLatest(s.dir.Locals()), timeout) {
 			if _, isBusy := busy.LoadOrStore(group, true); isBusy {
 				continue
 			}
@@ -87,14 +89,14 @@ func (w *electionWatch) sinceLatest(locals []kv.Target) time.Duration {
 }
 
 // findRepairs returns the repairs needed in the shards that this node leads.
-func findRepairs(s *steps, sinceElection time.Duration) map[repairGroup][]repair {
+func findRepairs(s *steps, sinceElection, timeout time.Duration) map[repairGroup][]repair {
 	found := map[repairGroup][]repair{}
 	for _, holder := range s.dir.Locals() {
 		local := holder.Local
 		if !local.Leading() {
 			continue
 		}
-		for _, t := range oldLocks(local, sinceElection) {
+		for _, t := range oldLocks(local, sinceElection, timeout) {
 			primary, err := s.dir.Routing().ShardOf(t.primary)
 			if err != nil {
 				continue // the table is not known yet
@@ -128,14 +130,14 @@ type lockedTransaction struct {
 	keys    [][]byte // locked in this shard
 }
 
-func oldLocks(local kv.LocalReplica, sinceElection time.Duration) (old []*lockedTransaction) {
+func oldLocks(local kv.LocalReplica, sinceElection, timeout time.Duration) (old []*lockedTransaction) {
 	found := map[store.TransactionID]*lockedTransaction{}
 	view := local.View()
 	if !view.HasLocks() {
 		return nil
 	}
 	for _, l := range view.Locks() {
-		age, limit := local.Age(l.Since), abandonedAge
+		age, limit := local.Age(l.Since), abandonedAge+min(transferTimeOf(l.ID), timeout)
 		if l.Since <= view.ElapsedBeforeTerm() || age > sinceElection {
 			limit = inheritedLockAge
 		}

@@ -3,7 +3,6 @@ package txn
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"slices"
 
@@ -15,8 +14,7 @@ import (
 
 // acrossShards makes one attempt: it locks all keys, decides, and finishes.
 func (t *transaction) acrossShards(ctx context.Context, participants []*participant) (kv.TransactionReply, error) {
-	var id store.TransactionID
-	_, _ = rand.Read(id[:]) // never fails
+	id := newID(&t.whole)
 	for _, p := range participants {
 		p.ID = id
 	}
