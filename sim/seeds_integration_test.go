@@ -27,12 +27,6 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 	if err != nil || len(names) == 0 {
 		t.Fatalf("no regressions: %v", err)
 	}
-	// Any schedule with large values can show this bug by chance. When the bug is fixed, the file
-	// moves, and this exception must go.
-	unfixed, err := lab.ReadSchedule("testdata/known-bugs/deleted-data-stays-on-disk.json")
-	if err != nil {
-		t.Fatal(err)
-	}
 	l := openLab(t)
 	for _, name := range names {
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".json"), func(t *testing.T) {
@@ -42,9 +36,7 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, f := range l.Run(t.Context(), s, cluster.Options{}).Failures {
-				if !unfixed.KnownFailure.Matches(f.Oracle, f.Detail) {
-					t.Errorf("%.3f s, %s: %s", f.At, f.Oracle, f.Detail)
-				}
+				t.Errorf("%.3f s, %s: %s", f.At, f.Oracle, f.Detail)
 			}
 		})
 	}

@@ -78,9 +78,9 @@ func (u *diskUse) scaleSnapshotThreshold() {
 	}
 }
 
-// bound takes a snapshot if the log has grown large enough, and frees disk space. Raft's own
-// trigger is not sufficient, because it counts entries rather than bytes and checks only once per
-// SnapshotInterval.
+// bound takes a snapshot if the log has grown or the data has shrunk enough, and frees disk space.
+// Raft's own trigger is not sufficient, because it counts entries rather than bytes and checks only
+// once per SnapshotInterval.
 func (u *diskUse) bound() {
 	u.scaleSnapshotThreshold()
 	due, _ := u.logBounds()
@@ -88,7 +88,7 @@ func (u *diskUse) bound() {
 	// Take the snapshot early if writes have paused. It is cheapest then, and it speeds up the next
 	// restart.
 	isEarly := logged >= due/2 && u.life.caughtUp.Load() && !u.fsm.isBusy()
-	isDue := logged >= due || isEarly
+	isDue := logged >= due || isEarly || u.snapshotIsOversized()
 	// Free no space before the replica has caught up, because until then it does not know the size
 	// of the data.
 	hasFreed := u.fsm.snapshots.freed.Load() && u.life.caughtUp.Load()
@@ -110,6 +110,14 @@ func (u *diskUse) bound() {
 	})
 }
 
+// snapshotIsOversized reports whether more than half of the data in the newest snapshot has been
+// deleted. A delete of a prefix or an expiry adds almost nothing to the log, so the size of the log
+// would not cause the snapshot that frees this space.
+func (u *diskUse) snapshotIsOversized() bool {
+	limit := 2*u.fsm.view().Bytes() + u.cfg.Tuning.LogLeastBytes
+	return u.life.caughtUp.Load() && u.fsm.snapshots.dataBytes.Load() > limit
+}
+
 // takeDueSnapshot takes a snapshot. It backs off after each failure, because every attempt may fill
 // the disk for a moment.
 func (u *diskUse) takeDueSnapshot() {
@@ -121,7 +129,7 @@ func (u *diskUse) takeDueSnapshot() {
 	if _, err := u.takeSnapshot(ctx); err != nil {
 		u.pause = min(max(2*u.pause, u.cfg.pollInterval()), time.Minute)
 		u.notBefore = time.Now().Add(u.pause)
-		u.log.Debug("the log is large enough for a snapshot, but taking the snapshot failed",
+		u.log.Debug("a snapshot is due, but taking it failed",
 			"error", err, "again_in", u.pause)
 		return
 	}

@@ -59,9 +59,7 @@ func TestDiskUseFollowsData(t *testing.T) {
 			})
 			must(t, err)
 		}
-		for n := range 500 { // as much log as makes a snapshot due
-			s.mustPut("small", fmt.Sprint(n))
-		}
+		s.mustPut("small", "v")
 		eventually(t, "the space to be given back", func() bool { return use() < keys*value/2 })
 		if s.mustPut("after", "v"); s.nodes[0].View().Keys() != 2 {
 			t.Errorf("%d keys", s.nodes[0].View().Keys())

@@ -118,7 +118,7 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	f.noteSplits(splits)
 	f.metrics.restores.Inc()
 	f.restores.Add(1)
-	f.snapshots.note(f.machine.View().Index())
+	f.snapshots.note(f.machine.View().Index(), f.machine.View().Bytes())
 	f.log.Info("snapshot restored", "applied_before", before, "applied", f.machine.View().Index())
 	f.checkIdentity(f.machine.View())
 	f.changed.Fire()
@@ -218,7 +218,7 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	}
 	now := time.Now()
 	s.marks.writtenAt.Store(&now)
-	s.marks.note(s.view.Index())
+	s.marks.note(s.view.Index(), s.view.Bytes())
 	return nil
 }
 
@@ -228,6 +228,7 @@ func (fsmSnapshot) Release() {}
 // snapshotMarks is what diskUse and the metrics need to know about stored snapshots.
 type snapshotMarks struct {
 	index     highwater.Mark            // the last log index of the newest complete snapshot
+	dataBytes atomic.Uint64             // the size of the data in that snapshot
 	writtenAt atomic.Pointer[time.Time] // when this replica last took a snapshot of its own
 	// freed is true if there may be disk space to free: a snapshot was stored, or old log entries
 	// were deleted, since diskUse last freed space. It is also true at startup.
@@ -235,8 +236,10 @@ type snapshotMarks struct {
 }
 
 // note remembers that a snapshot was stored.
-func (m *snapshotMarks) note(index uint64) {
-	m.index.Raise(index)
+func (m *snapshotMarks) note(index, dataBytes uint64) {
+	if m.index.Raise(index); m.index.Load() == index {
+		m.dataBytes.Store(dataBytes)
+	}
 	m.freed.Store(true)
 }
 

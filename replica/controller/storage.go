@@ -124,7 +124,7 @@ func (c *Controller) openStorage() (err error) {
 		c.unobserve()
 		return errors.Join(err, c.stores.Close(c.ctx))
 	}
-	c.fsm.snapshots.note(c.stores.SnapshotIndex)
+	c.fsm.snapshots.note(c.stores.SnapshotIndex, 0) // Restore adds the size
 	return nil
 }
 
