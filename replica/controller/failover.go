@@ -169,6 +169,12 @@ func (f *failover) suspicion() suspicion {
 	return f.mu.suspicion
 }
 
+func (f *failover) campaignTerm() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.campaignTerm
+}
+
 // isLeaderGone reports whether the leader's process has ended. A leader that answers late is not
 // gone, because its machine may only be busy.
 func (f *failover) isLeaderGone() bool {
@@ -224,6 +230,7 @@ func (f *failover) campaign(instance *raftguard.Instance, voters int) {
 	if own.answer == doesNotSuspect || !f.leadsMajority(own, voters) || !f.canStoreEntries() {
 		return
 	}
+	before := f.campaignTerm()
 	isWanted := func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -238,7 +245,11 @@ func (f *failover) campaign(instance *raftguard.Instance, voters int) {
 	if instance.StartElection(ctx, s.term, f.leader, isWanted) {
 		f.log.Info("started an election, because a majority suspects the leader",
 			"leader", kv.NodeOf(f.leader), "term", s.term, "reason", s.reason)
+		return
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.campaignTerm = before // or this voter would keep all others from starting the election
 }
 
 // leadsMajority asks the other voters. It reports whether those that suspect the leader are a

@@ -98,6 +98,31 @@ func TestVoterWithTheBestLogIsElected(t *testing.T) {
 	}
 }
 
+func TestVoterYieldsToABetterVoterThatAsks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, term := settledShard(t, 3, defaultTimeouts)
+		s.mustPut("k", "last")
+		for i := 1; i <= 2; i++ {
+			s.links[0][i].hold(forward)
+			s.links[i][0].hold(forward)
+			s.links[i][3-i].hold(forward) // until both voters suspect the leader and have been asked
+		}
+		better := controlFrame{kind: controlSuspicion, term: term, answer: suspectsAndFit, logTerm: term, index: 1000}
+		for began := time.Now(); time.Since(began) < 1200*time.Millisecond; time.Sleep(10 * time.Millisecond) {
+			for i := 1; i <= 2; i++ {
+				s.nodes[i].failover.answer(better, "another")
+				if s.nodes[i].raft().CurrentTerm() != term {
+					t.Fatalf("n%d has started an election after %v", i, time.Since(began))
+				}
+				if time.Since(began) > 1050*time.Millisecond {
+					s.links[i][3-i].release(forward)
+				}
+			}
+		}
+		s.wantSuccessor(term, 200*time.Millisecond)
+	})
+}
+
 func TestLeaderStaysUnlessAMajorityLosesIt(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters int

@@ -18,6 +18,10 @@ import (
 // measurement covers at most twice this time.
 const rateWindow = 10 * time.Second
 
+// assumedRate is the rate, in bytes per second, of a follower that has not yet acknowledged any
+// entry of its leader.
+const assumedRate = 1 << 20
+
 // followers tracks how far each follower of a leader is behind, because raft does not report that.
 // It is safe for concurrent use.
 type followers struct {
@@ -190,6 +194,9 @@ func (fs *followers) describe(id raft.ServerID, f *followerState, commitIndex ui
 	// A follower acknowledges only whole messages, so it may have received one more than delivered
 	// says. A follower that lacks less than a message therefore lags by at most elapsed.
 	d.LagSeconds = elapsed.Seconds() * float64(d.LagBytes) / float64(max(delivered, min(d.LagBytes, messageBytes)))
+	if f.delivered == 0 { // after an election, elapsed is too short to say anything
+		d.LagSeconds = max(d.LagSeconds, float64(d.LagBytes)/assumedRate)
+	}
 	if elapsed >= rateWindow {
 		d.ReceiveRate = float64(delivered) / elapsed.Seconds()
 		d.WriteRate = float64(now.written-f.older.written) / elapsed.Seconds()
