@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
@@ -180,6 +181,28 @@ func (p *haproxyCluster) nextLeader(
 	}
 	t.Fatal("nobody leads: ", ctx.Err())
 	return "", time.Time{}
+}
+
+// Without the router's help, these writes would wait for HAProxy's timeout of 15 s.
+func TestRepeatableWritesLeaveAFrozenNode(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 2*time.Minute)
+	p := startHAProxyCluster(ctx, t)
+	kv, err := client.New(client.Config{Endpoints: []string{"http://" + p.h.Front.API}})
+	check(t, err)
+	defer kv.Close()
+	leader, err := p.Leader(ctx, 0)
+	check(t, err)
+	check(t, p.waitPushed(ctx, 0, leader.Name))
+	check(t, leader.Pause(ctx))
+	start := time.Now()
+	_, err = kv.Put(ctx, keyOf(0, "k"), []byte("v"))
+	took := time.Since(start)
+	t.Logf("the write took %v", took)
+	if err != nil || took > 12*time.Second {
+		t.Errorf("the write ended after %v with %v", took, err)
+	}
+	check(t, leader.Resume())
 }
 
 // TestWritesWaitForTheElection kills a leader and immediately sends writes for its shard to

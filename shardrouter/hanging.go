@@ -74,3 +74,16 @@ func (h *hangDetector) awaitLeader(ctx context.Context, shard wire.Shard) string
 	}
 	return ""
 }
+
+// Hangs reports whether a node of the slot table gives no answer at all within the timeout. A node
+// that refuses the connection does not hang.
+func (d *Directory) Hangs(ctx context.Context, node string, timeout time.Duration) bool {
+	n, isKnown := d.Routing().Node(node)
+	if !isKnown {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, err := d.Node(n).Table(ctx)
+	return errors.Is(err, context.DeadlineExceeded)
+}

@@ -29,6 +29,7 @@ type server struct {
 	address  netip.AddrPort
 	off      bool // in maintenance mode, which means that no node is assigned to it
 	draining bool // it gets no new requests
+	down     bool // it has failed its health checks
 }
 
 // state is HAProxy's servers and slot map, as read by Socket.look.
@@ -72,6 +73,7 @@ func (s Socket) look(ctx context.Context, mapName string) (state, error) {
 			address:  address,
 			off:      admin&forcedMaintenance != 0,
 			draining: admin&forcedDrain != 0,
+			down:     fields[5] == "0",
 		}
 		if fields[1] == writeBackend {
 			st.names = append(st.names, fields[3])

@@ -21,6 +21,7 @@ import (
 // Directory has the slot table: see shardrouter.Directory.
 type Directory interface {
 	Table() (wire.Table, <-chan struct{})
+	Hangs(ctx context.Context, node string, timeout time.Duration) bool
 }
 
 // Leaders reports new leaders: see shardrouter.Leaders.
@@ -45,12 +46,14 @@ type Sync struct {
 	dir       Directory
 	elections Leaders
 	metrics   *metrics
+	checks    sync.WaitGroup // see releaseIfHanging
 
 	mu        sync.Mutex // held while talking to HAProxy; guards the fields below
 	leaders   map[wire.Shard]string
 	addresses map[string]netip.AddrPort // the API address of each node, by node name
 	mapName   string                    // HAProxy's name for the slot map, as of the last check
 	serverOf  map[string]string         // the HAProxy server of each node, by node name, as of the last check
+	wasUp     map[string]bool           // whether HAProxy used each node, by node name, as of the last check
 	lastError string                    // kept so that an error is logged once, not at every check
 }
 
@@ -91,6 +94,7 @@ func (s *Sync) Run(ctx context.Context) error {
 		}
 	}
 	watching.Wait()
+	s.checks.Wait()
 	return nil
 }
 
@@ -98,6 +102,9 @@ func (s *Sync) Run(ctx context.Context) error {
 func (s *Sync) lead(ctx context.Context, l shardrouter.Leader) {
 	start := time.Now()
 	s.mu.Lock()
+	if former := s.leaders[l.Shard]; former != l.Node {
+		s.releaseIfHanging(ctx, former, s.serverOf[former])
+	}
 	s.leaders[l.Shard] = l.Node
 	err := s.setLeader(ctx, l)
 	s.mu.Unlock()
@@ -149,6 +156,7 @@ func (s *Sync) follow(ctx context.Context, table wire.Table) error {
 		serverOf[name] = assigned[address]
 	}
 	s.mapName, s.serverOf = mapName, serverOf
+	s.noteHealth(ctx, seen)
 	if err := s.fill(ctx, mapName, seen, wanted); err != nil {
 		return err
 	}

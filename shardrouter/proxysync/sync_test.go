@@ -210,6 +210,8 @@ func (c *fakeCluster) Table() (wire.Table, <-chan struct{}) {
 	return c.table, c.news
 }
 
+func (c *fakeCluster) Hangs(context.Context, string, time.Duration) bool { return false }
+
 func (c *fakeCluster) Watch(ctx context.Context, tell func(shardrouter.Leader)) {
 	for {
 		select {
