@@ -86,7 +86,7 @@ func (w *waiter) noteNoLeader() error {
 	return w.admit()
 }
 
-// noteLeader records that the shard's leader has answered the request, or has confirmed it.
+// noteLeader records that the shard's leader has been found, or has answered the request.
 func (w *waiter) noteLeader() {
 	if w.breakers.outageOf(w.shard) != nil { // Load is much cheaper than Delete
 		w.breakers.outages.Delete(w.shard)

@@ -69,6 +69,20 @@ func TestOnlyOneRequestWaitsForAShardThatIsLongDead(t *testing.T) {
 	}
 }
 
+func TestSlowReadsDoNotOpenTheBreaker(t *testing.T) {
+	withStubs(t, func(t *testing.T, c *stubCluster) {
+		c.dir.Install(tableWith(membersAt("n0", "n1", "n2")))
+		c.elect(c.n1)
+		timesOut := func(context.Context, kv.Target) error { return &wire.Error{Code: wire.CodeReadTimeout} }
+		for range 3 {
+			_ = c.shards.readWith(t.Context(), 0, readOptions{needsLeader: true}, timesOut)
+			if c.shards.breakers.isOpen(0) {
+				t.Fatal("the breaker is open, although the shard has a leader")
+			}
+		}
+	})
+}
+
 func TestSuccessorOfAFrozenLeaderIsFoundAtOnce(t *testing.T) {
 	withStubs(t, func(t *testing.T, c *stubCluster) {
 		c.dir.Install(tableWith(membersAt("n0", "n1", "n2")))

@@ -63,13 +63,23 @@ func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions
 			s.leaders.querySeeds(ctx)
 		}
 		isTripped := s.breakers.isOpen(shard)
-		if opt.needsLeader {
+		if opt.needsLeader && s.lacksLeader(ctx, shard, last) {
 			isTripped = waiter.noteNoLeader() != nil
 		}
 		if isTripped || wait.Pause(ctx, news) != nil {
 			return s.gaveUpError(shard, last)
 		}
 	}
+}
+
+// lacksLeader reports whether a linearizable read has failed with err because the shard has no
+// leader. A read can also time out because a link is slow, or because its key is locked.
+func (s *Shards) lacksLeader(ctx context.Context, shard wire.Shard, err error) bool {
+	if noReply, isTransport := errors.AsType[*kv.TransportError](err); isTransport && !noReply.Sent {
+		return true
+	}
+	return err == nil || wire.AsError(err).Code == wire.CodeNoLeader ||
+		s.leaders.find(ctx, shard, s.leaders.changed(shard)).node == ""
 }
 
 // tryInOrder tries the given replicas in turn until one gives a final answer. reached reports

@@ -171,6 +171,7 @@ func (w *writeRetry) awaitLeader(ctx context.Context) (to kv.Target, term uint64
 		}
 		found := w.leaders.find(ctx, w.shard, news)
 		if to, ok := w.dir.targetOf(w.shard, found.node); ok && w.maySendTo(found) {
+			w.waiter.noteLeader() // other requests must not fail while this write is on its way
 			return to, found.term, nil
 		}
 		w.reached = w.reached || found.reached
