@@ -49,7 +49,7 @@ func NewClient(cfg ClientConfig) *Client {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{dialer: dialer{cfg: cfg}, budget: cfg.Budget, maxValueBytes: cfg.MaxValueBytes}
 	c.dialer.detours = &detours{
-		self: cfg.Self.Node, nodes: cfg.Nodes, reaches: c.dialer.reaches, closeIdle: c.closeIdle,
+		self: cfg.Self.Node, nodes: cfg.Nodes, reaches: c.dialer.reaches, reconnect: c.reconnect,
 		started: time.Now(), links: map[string]*link{},
 	}
 	c.dialer.detours.ctx, c.endChecks = context.WithCancel(context.Background())
@@ -64,11 +64,12 @@ func NewClient(cfg ClientConfig) *Client {
 // Close closes the idle connections, and each key stream after its last request.
 func (c *Client) Close() {
 	c.endChecks()
-	c.streams.close()
-	c.closeIdle()
+	c.reconnect()
 }
 
-func (c *Client) closeIdle() {
+// reconnect makes later requests use new connections. It disturbs no running request.
+func (c *Client) reconnect() {
+	c.streams.close()
 	for _, transport := range c.transports {
 		transport.CloseIdleConnections()
 	}

@@ -32,8 +32,8 @@ type detours struct {
 	// reaches reports whether a handshake with a node succeeds: through relay, or directly if relay
 	// is the zero value.
 	reaches func(ctx context.Context, node, relay wire.Member) bool
-	// closeIdle closes the idle connections, so that requests return to a repaired link.
-	closeIdle func()
+	// reconnect makes later requests use new connections, so that they return to a repaired link.
+	reconnect func()
 	ctx       context.Context // ends the checks
 	started   time.Time
 
@@ -138,7 +138,7 @@ func (d *detours) use(node string, relay wire.Member, since time.Duration) {
 	switch {
 	case relay == before:
 	case relay.ID == "":
-		d.closeIdle()
+		d.reconnect()
 	default:
 		for _, conn := range conns {
 			if time.Duration(conn.readAt.Load()) < since {
