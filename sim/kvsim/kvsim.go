@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -139,7 +140,7 @@ type runFlags struct {
 	Faults   string        `default:"swarm" help:"Faults, separated by commas (names: kvsim faults). swarm: each seed selects some; all: every fault that kvorum must tolerate; none (default ${default})."`
 
 	Grow     bool     `help:"In every seed shards split, a node joins and replicas move (default: in some seeds of swarm)."`
-	Shortage bool     `help:"In every seed something runs short: bandwidth, memory or connections. Many such seeds fail because of known bugs (see docs/simulator.md)."`
+	Shortage bool     `help:"In every seed something runs short: bandwidth, memory or connections. --faults selects among the shortages. Many such seeds fail because of known bugs (see docs/simulator.md)."`
 	Features []string `help:"Features that the clients use, separated by commas, such as locks,watches (default: each seed selects a few)."`
 }
 
@@ -179,9 +180,9 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 		return d, cli.UsageError{Err: err}
 	}
 	switch {
-	case w.Shortage && w.options() != " --shortage":
-		return d, cli.Usagef("--shortage chooses the cluster, the clients and the faults itself: leave out the " +
-			"other flags, or edit the schedule of a seed")
+	case w.Shortage && w.options() != (runFlags{Shortage: true, Faults: w.Faults}).options():
+		return d, cli.Usagef("--shortage chooses the cluster and the clients itself: leave out all other flags " +
+			"but --faults, or edit the schedule of a seed")
 	case (w.Shards != nil && *w.Shards < 1) || (w.Nodes != nil && *w.Nodes < 1) || (w.Clients != nil && *w.Clients < 1):
 		return d, cli.Usagef("--shards, --nodes and --clients must be at least 1")
 	case w.Grow && w.Nodes != nil && *w.Nodes < 2:
@@ -223,6 +224,11 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 			}
 			d.Classes = append(d.Classes, id)
 		}
+	}
+	shortages := faults.ClassesOf(faults.Shortage)
+	isShortage := func(id string) bool { return slices.Contains(shortages, id) }
+	if w.Shortage && w.Faults != "swarm" && !slices.ContainsFunc(d.Classes, isShortage) {
+		return d, cli.Usagef("with --shortage, --faults must name one of %s", strings.Join(shortages, ", "))
 	}
 	return d, nil
 }

@@ -14,7 +14,7 @@ type Tier string
 // The tiers of the fault model, see ARCHITECTURE.md, "Fault model".
 const (
 	Tolerated Tier = "tolerated" // all promises hold
-	// A Shortage must be tolerated too, but only seeds with schedule.Defaults.Shortage have one.
+	// A Shortage must be tolerated too, but only the seeds of DrawShortage have one.
 	Shortage   Tier = "shortage"
 	Detectable Tier = "detectable"  // the node must refuse to serve
 	Beyond     Tier = "beyond Raft" // Raft promises nothing; failures are reported separately

@@ -17,8 +17,22 @@ const shortageDuration = schedule.Duration(45 * time.Second)
 
 // DrawShortage returns the schedule of a seed in which one resource runs short. The limits of the
 // nodes are scaled down, so that kilobytes reach them. Meanwhile an administrator may change the
-// cluster, and some seeds also have a few ordinary faults.
-func DrawShortage(seed uint64) *schedule.Schedule {
+// cluster, and some seeds also have a few ordinary faults. If wanted is not empty, the schedule has
+// a fault of one of these classes, of which at least one must be of the tier Shortage.
+func DrawShortage(seed uint64, wanted []string) *schedule.Schedule {
+	random := rand.New(rand.NewPCG(seed, 0x5407))
+	isWanted := func(f schedule.Fault) bool { return len(wanted) == 0 || slices.Contains(wanted, f.ID) }
+	for {
+		if s := drawAnyShortage(seed, random); slices.ContainsFunc(s.Faults, isWanted) {
+			return s
+		}
+	}
+}
+
+// LinkClasses returns the shortages that default seeds have. The others still show known bugs.
+func LinkClasses() []string { return []string{SlowLink, BrokenLink} }
+
+func drawAnyShortage(seed uint64, random *rand.Rand) *schedule.Schedule {
 	s := &schedule.Schedule{
 		Version:  schedule.Version,
 		Seed:     seed,
@@ -28,7 +42,7 @@ func DrawShortage(seed uint64) *schedule.Schedule {
 		// The rate is low, because the run is long and each operation takes much CPU time.
 		Workload: schedule.Workload{Clients: 2, Keys: 4, Rate: 3, ValueBytes: 64},
 	}
-	d := &schedule.Drawer{Rand: rand.New(rand.NewPCG(seed, 0x5407)), Schedule: s}
+	d := &schedule.Drawer{Rand: random, Schedule: s}
 	s.Shards, s.Flags = oneOf(d, 1, 1, 2), drawScaledLimits(d)
 	s.Faults = oneOf(d,
 		drawLackOfBandwidth, drawLackOfBandwidth, drawLackOfBandwidth,

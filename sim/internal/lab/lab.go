@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -130,10 +131,14 @@ func (l *Lab) Coverage() coverage.Profile {
 }
 
 // Draw generates the schedule of a seed. If d names no fault classes, Draw chooses among all
-// classes that kvorum must tolerate, and occasionally adds a fault that kvorum must detect.
+// classes that kvorum must tolerate, and occasionally adds a fault that kvorum must detect. If d
+// is the zero value, every tenth seed has a slow or broken link instead.
 func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 	if d.Shortage {
-		return faults.DrawShortage(seed)
+		return faults.DrawShortage(seed, d.Classes)
+	}
+	if seed%10 == 9 && reflect.ValueOf(d).IsZero() {
+		return faults.DrawShortage(seed, faults.LinkClasses())
 	}
 	if len(d.Classes) == 0 && !d.All {
 		for _, c := range faults.Classes() {
