@@ -159,8 +159,12 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 		}
 	}
 	slices.Sort(names) // not the order in which they became members
+	lag := "-"         // only a leader knows the lag
+	if shard.Leader != "" {
+		lag = diagnosis.LagOf(shard).Round(time.Second).String()
+	}
 	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%s\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"),
-		strings.Join(names, " "), up, len(names), diagnosis.LagOf(shard).Round(time.Second), keys,
+		strings.Join(names, " "), up, len(names), lag, keys,
 		percentText(float64(shard.Slots)/float64(max(allSlots, 1))))
 }
 

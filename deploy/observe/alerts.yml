@@ -22,7 +22,7 @@ groups:
         for: 1m
       - alert: BackupFailed
         expr: max(kvorum_backup_timestamp_seconds{result="failed"}) > max(kvorum_backup_timestamp_seconds{result="ok"})
-      # A node forgets its backups when it restarts, but Prometheus does not.
+      # The nodes forget the last backup if they all restart at once, but Prometheus does not.
       - alert: BackupIsOld
         expr: time() - max(max_over_time(kvorum_backup_timestamp_seconds{result="ok"}[30d]) > 0) > 48 * 3600
       - alert: NodeDown
@@ -59,6 +59,11 @@ groups:
         expr: kvorum_certificate_remaining_seconds < 7 * 24 * 3600
       - alert: LogLinesDropped
         expr: rate(kvorum_log_dropped_lines_total[5m]) > 0
+      - alert: RequestsFailAtHAProxy
+        expr: >
+          sum(rate(haproxy_frontend_http_responses_total{proxy="api",code="5xx"}[1m]))
+          / sum(rate(haproxy_frontend_http_responses_total{proxy="api"}[1m])) >= 0.05
+        for: 1m
       - alert: HAProxyOutOfStep
         expr: kvorum_haproxy_in_step == 0
         for: 1m

@@ -26,6 +26,14 @@ tests:
       - {eval_time: 5m, alertname: CopyStartsAgain, exp_alerts: [{}]}
       - {eval_time: 1m, alertname: LinkBroken}
       - {eval_time: 5m, alertname: LinkBroken, exp_alerts: [{}]}
+  - name: HAProxy refuses requests that no node sees
+    input_series:
+      - {series: 'haproxy_frontend_http_responses_total{proxy="api",code="2xx"}', values: 0+90x40}
+      - {series: 'haproxy_frontend_http_responses_total{proxy="api",code="5xx"}', values: 0x19 10+10x20}
+    interval: 15s
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RequestsFailAtHAProxy}
+      - {eval_time: 8m, alertname: RequestsFailAtHAProxy, exp_alerts: [{}]}
   - name: a backup fails at one node, and the next one succeeds at another node
     input_series:
       - {series: 'kvorum_backup_timestamp_seconds{instance="a",result="failed"}', values: 0 60 60}

@@ -61,6 +61,7 @@ func Nodes(status wire.ClusterStatus) []*Node {
 			find(replica.ID, replica.APIAddress).add(shard.Shard, replica)
 		}
 	}
+	isCutOff := len(status.Shards) > 0 && !slices.ContainsFunc(status.Shards, canHaveLeader)
 	for _, state := range status.Nodes {
 		n := find(state.Name, "")
 		n.lostData = state.LostData
@@ -71,12 +72,26 @@ func Nodes(status wire.ClusterStatus) []*Node {
 			n.Ready = Starting
 		case len(state.NotReady) > 0:
 			n.Ready, n.ownReasons = NotReady, state.NotReady
+		case n.Ready == Ready && isCutOff:
+			n.Ready, n.ownReasons = NotReady, []string{"it reaches no shard with a majority of ready replicas"}
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b *Node) int {
 		return cmp.Or(len(a.Name)-len(b.Name), strings.Compare(a.Name, b.Name)) // n2 before n10
 	})
 	return nodes
+}
+
+// canHaveLeader reports whether a shard has a leader, or can elect one. If no shard can, the health
+// checks of the nodes fail.
+func canHaveLeader(shard wire.ShardStatus) bool {
+	ready := 0
+	for _, replica := range shard.Replicas {
+		if replica.Status != nil && replica.Status.Ready {
+			ready++
+		}
+	}
+	return shard.Leader != "" || 2*ready > len(shard.Replicas)
 }
 
 func (n *Node) add(shard wire.Shard, replica wire.ReplicaStatus) {

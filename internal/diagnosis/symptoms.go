@@ -73,9 +73,8 @@ func ofRequests(servers []wire.Symptoms) (all []Finding) {
 		if sum.Shard != nil {
 			shard = fmt.Sprint(" for shard ", *sum.Shard)
 		}
-		f.Text = fmt.Sprintf("%d of the last %s%s have failed at %s, with %s: %s", sum.Failed,
-			counted(int(sum.Requests), string(sum.Kind)+" request"), shard, strings.Join(sum.failingAt, ", "),
-			sum.Code, sum.Detail)
+		f.Text = fmt.Sprintf("%s requests%s fail at %s (%d of the last %d), with %s: %s", sum.Kind, shard,
+			strings.Join(sum.failingAt, ", "), sum.Failed, sum.Requests, sum.Code, sum.Detail)
 		all = append(all, f)
 	}
 	return all
@@ -108,10 +107,10 @@ func ofBackups(servers []wire.Symptoms) []Finding {
 			failed, cause = age, server.BackupError
 		}
 	}
-	lastGood := "no running node has sent a complete backup"
+	lastGood := "no complete backup is known"
 	if good != nil {
 		age := time.Duration(*good) * time.Second
-		lastGood = fmt.Sprintf("the last complete backup from a running node is %v old", age)
+		lastGood = fmt.Sprintf("the last complete backup is %v old", age)
 	}
 	remedies := []Remedy{{"to take a backup", []string{"backup", "FILE"}}}
 	switch {

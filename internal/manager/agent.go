@@ -2,8 +2,6 @@ package manager
 
 import (
 	"context"
-	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -22,8 +20,9 @@ type Agent struct {
 	notReady func() []string
 	history  func() []kv.Sample
 	symptoms func() wire.Symptoms
-	log      *slog.Logger
-	findings diagnosis.Ages // how long each problem of this node and its replicas has existed
+
+	symptomLog *symptomLog
+	findings   diagnosis.Ages // how long each problem of this node and its replicas has existed
 }
 
 // Report describes this node and its replicas.
@@ -73,32 +72,11 @@ const findingInterval = 5 * time.Second
 // findingsLoop periodically checks this node for problems and records when each problem began. It
 // runs until ctx ends.
 func (a *Agent) findingsLoop(ctx context.Context) {
-	var logged []string // IDs of findings
 	for ; ctx.Err() == nil; await.Sleep(ctx, findingInterval) {
 		replicas := a.replicas(ctx)
-		logged = a.logFindings(replicas, logged)
+		a.symptomLog.update(replicas)
 		a.findings.Note(a.findingIDs(replicas), time.Now())
 	}
-}
-
-// logFindings logs the symptoms that have appeared or ended since the last call, in the words of
-// the status. logged is the result of the last call. Other findings are logged where they arise.
-func (a *Agent) logFindings(replicas []wire.NodeStatus, logged []string) (ids []string) {
-	findings := diagnosis.OfSymptoms([]wire.Symptoms{a.symptoms()})
-	for _, status := range replicas {
-		findings = append(findings, diagnosis.OfLeader(status)...)
-	}
-	for _, f := range findings {
-		if ids = append(ids, f.ID); !slices.Contains(logged, f.ID) {
-			a.log.Warn("this node has found a problem", "finding", f.ID, "problem", f.Text)
-		}
-	}
-	for _, id := range logged {
-		if !slices.Contains(ids, id) {
-			a.log.Info("a problem has ended", "finding", id)
-		}
-	}
-	return ids
 }
 
 func (a *Agent) findingIDs(replicas []wire.NodeStatus) (ids []string) {

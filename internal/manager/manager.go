@@ -23,6 +23,8 @@ type Config struct {
 	NotReady func() []string
 	History  func() []kv.Sample   // returns this server's recent metric samples
 	Symptoms func() wire.Symptoms // returns what this server has observed of its own work
+	// NoteBackup tells this server when another server has completed a backup.
+	NoteBackup func(time.Time)
 
 	RequestTimeout time.Duration // time limit for one change to the cluster
 	LeaderWait     time.Duration // how long a request may wait for an election
@@ -114,19 +116,21 @@ func New(cfg Config) *Manager {
 		Shards:   &ShardAdmin{dir: dir, shards: shards, leaders: cfg.Leaders, timeout: timeout},
 		Settings: &SettingsAdmin{dir: dir, shards: shards, timeout: timeout},
 	}
+	symptoms := &symptomLog{symptoms: cfg.Symptoms, log: log}
+	m.loops = append(m.loops, func(ctx context.Context) { learnBackups(ctx, dir, cfg.NoteBackup) })
 	if cfg.Host != nil {
 		started := time.Now()
 		splits.divide = m.Shards.divideFor
 		m.Agent = &Agent{
-			dir:      dir,
-			host:     cfg.Host,
-			planner:  m.Planner,
-			node:     cfg.Node,
-			started:  started,
-			notReady: cfg.NotReady,
-			history:  cfg.History,
-			symptoms: cfg.Symptoms,
-			log:      log,
+			dir:        dir,
+			host:       cfg.Host,
+			planner:    m.Planner,
+			node:       cfg.Node,
+			started:    started,
+			notReady:   cfg.NotReady,
+			history:    cfg.History,
+			symptoms:   cfg.Symptoms,
+			symptomLog: symptoms,
 		}
 		m.Registrar = &Registrar{
 			dir:          dir,
@@ -153,12 +157,12 @@ func New(cfg Config) *Manager {
 	m.Overviews = &Overviews{dir: dir, status: m.Status, planner: m.Planner}
 	if cfg.Host == nil {
 		m.Overviews.routerHistory, m.Status.routerSymptoms = cfg.History, cfg.Symptoms
+		m.loops = append(m.loops, symptoms.runInRouter)
 	}
 	return m
 }
 
-// Run does the background work of a node until ctx ends, and waits for its goroutines to exit. In a
-// standalone router it returns immediately.
+// Run does the background work until ctx ends, and waits for its goroutines to exit.
 func (m *Manager) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, loop := range m.loops {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpserver"
+	"github.com/kvorum/kvorum/internal/peer"
 )
 
 // newServer creates an HTTP server for clients or for other nodes. The limiter bounds its
@@ -82,4 +83,11 @@ func registerConnections(registerer prometheus.Registerer, limiter *httpserver.C
 	counter("kvorum_client_connections_refused_total",
 		"Connections of clients that got 503 because all others had a request under way.",
 		func(c httpserver.Counts) uint64 { return c.Refused })
+}
+
+func registerPeerPort(registerer prometheus.Registerer, port *peer.Server) {
+	registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "kvorum_peer_connections_refused_total",
+		Help: "Connections to the peer port that were refused. The log says why.",
+	}, func() float64 { return float64(port.Refused()) }))
 }

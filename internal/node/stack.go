@@ -81,6 +81,7 @@ func NewStack(cfg StackConfig) *Stack {
 		NotReady:       health.ofServer,
 		History:        s.history.Samples,
 		Symptoms:       s.reportSymptoms,
+		NoteBackup:     s.symptoms.NoteBackupElsewhere,
 		Splits:         cfg.splits,
 		Logger:         logger,
 		RequestTimeout: routing.RequestTimeout,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -121,6 +122,20 @@ func TestStatusSaysThatTheLastBackupHasFailed(t *testing.T) {
 		c.sendTo(address, "GET", "/v1/backup", "", http.Header{})
 		if text := c.finding("backup-failed"); text != "" {
 			t.Errorf("after a good backup the status says %q", text)
+		}
+	})
+}
+
+func TestAllNodesLearnOfAGoodBackup(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newCluster(t, inMemory(3, node.Config{}))
+		c.sendTo(c.Nodes[0].APIAddress(), "GET", "/v1/backup", "", http.Header{})
+		time.Sleep(70 * time.Second)
+		for _, n := range c.Nodes {
+			metrics := c.sendTo(n.APIAddress(), "GET", "/metrics", "", http.Header{})
+			if !regexp.MustCompile(`kvorum_backup_timestamp_seconds\{.*result="ok".*\} [1-9]`).MatchString(metrics) {
+				t.Errorf("%s knows of no backup", n.Name())
+			}
 		}
 	})
 }

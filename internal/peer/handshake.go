@@ -156,6 +156,7 @@ type failures struct {
 
 // countFailure reports whether a warning is due, and how many failures it stands for.
 func (s *Server) countFailure(reason Reason) (count int, due bool) {
+	s.refused.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.mu.failures[reason]

@@ -85,6 +85,10 @@ func (s *Server) Relay(ctx context.Context, addressOf func(node string) string, 
 			})
 		default:
 			conn.Close()
+			if count, due := s.countFailure(Busy); due {
+				s.log.Warn("refused to relay more connections: repair the broken link that the status names",
+					"count", count, "limit", cap(tokens))
+			}
 		}
 	}
 }

@@ -40,6 +40,7 @@ type Server struct {
 	done     chan struct{} // closed by the first stop
 	running  sync.WaitGroup
 	missed   atomic.Pointer[missedReplica]
+	refused  atomic.Uint64
 	mu       struct {
 		sync.Mutex
 		closed      bool
@@ -68,6 +69,10 @@ func Serve(l net.Listener, self func() Identity, security *Security, log *slog.L
 	go s.accept()
 	return s
 }
+
+// Refused returns how many connections were refused so far, in a handshake or by a full relay. It
+// does not count connections to a replica that the node does not have, which are normal.
+func (s *Server) Refused() uint64 { return s.refused.Load() }
 
 // missedReplica is a refused connection to a replica that the node does not have.
 type missedReplica struct {

@@ -18,6 +18,10 @@ import (
 // windowSeconds is how far back a report of requests looks.
 const windowSeconds = 10
 
+// longestGap is the longest time between two failures of one series. It lets the failures of a
+// client with few requests add up.
+const longestGap = time.Minute
+
 // Group is a set of requests whose failures are judged together, so that frequent requests that
 // succeed do not hide others that fail.
 type Group struct {
@@ -48,7 +52,8 @@ func New() *Recorder {
 			"Requests of clients for keys. They count as failed with the status 429, or 500 and above.",
 			[]string{"shard", "kind", "result"}, nil),
 		backupMetric: prometheus.NewDesc("kvorum_backup_timestamp_seconds",
-			"When this server last sent a backup to its end, or failed to. It is 0 if that has not happened.",
+			"The last complete backup that this server knows of, and the last backup that failed at this "+
+				"server. It is 0 if there is none.",
 			[]string{"result"}, nil),
 	}
 }
@@ -61,10 +66,11 @@ type counts struct {
 		number int64 // since Recorder.started
 		tally
 	}
-	// These describe the current series of failures, which ends after windowSeconds without a
-	// failure.
+	// These describe the current series of failures. It ends after windowSeconds without a failure,
+	// or after longestGap if no request has succeeded since the last failure.
 	failingSince, failedAt time.Time
 	lastFailure            wire.Error
+	hasSucceeded           bool // since failedAt
 }
 
 type tally struct{ requests, failed uint64 }
@@ -80,9 +86,23 @@ func isFailure(code wire.Code) bool {
 	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
 }
 
+// isAnswer reports whether a request that ended with this code shows that its shard works. A
+// request that is invalid or forbidden shows nothing, because it never reaches the shard.
+func isAnswer(code wire.Code) bool {
+	switch wire.Codes[code].Status {
+	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
+		return true
+	}
+	return code == ""
+}
+
 // NoteRequest records a request that began at the given time and has just ended. code and detail
-// are those of its error, or "".
+// are those of its error, or "". It ignores requests that are refused through the client's fault,
+// so that a flood of such requests cannot hide failures.
 func (r *Recorder) NoteRequest(group Group, began time.Time, code wire.Code, detail string) {
+	if !isAnswer(code) && !isFailure(code) {
+		return
+	}
 	found, exists := r.groups.Load(group)
 	if !exists {
 		found, _ = r.groups.LoadOrStore(group, new(counts))
@@ -97,14 +117,16 @@ func (r *Recorder) NoteRequest(group Group, began time.Time, code wire.Code, det
 	second.requests++
 	c.total.requests++
 	if !isFailure(code) {
+		c.hasSucceeded = true
 		return
 	}
 	second.failed++
 	c.total.failed++
-	if began.Sub(c.failedAt) > windowSeconds*time.Second {
+	if gap := began.Sub(c.failedAt); gap > longestGap || (c.hasSucceeded && gap > windowSeconds*time.Second) {
 		c.failingSince = began
 	}
 	c.failedAt, c.lastFailure = time.Now(), wire.Error{Code: code, Detail: detail}
+	c.hasSucceeded = false
 }
 
 func (r *Recorder) second() int64 { return int64(time.Since(r.started) / time.Second) }
@@ -117,6 +139,15 @@ func (r *Recorder) NoteBackup(err error) {
 		r.backupSuccess = time.Now()
 	} else {
 		r.backupFailure, r.backupError = time.Now(), err.Error()
+	}
+}
+
+// NoteBackupElsewhere records that another server has completed a backup at the given time.
+func (r *Recorder) NoteBackupElsewhere(at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if at.After(r.backupSuccess) {
+		r.backupSuccess = at
 	}
 }
 
