@@ -30,8 +30,10 @@ type request struct {
 	idempotencyKey string
 	// repeatable means that the request may be sent again even if an earlier attempt took effect.
 	repeatable bool
-	mayDropID  bool // the write id is from the pool; see isRefusedForItsWriter
-	needsBody  bool // a write whose result is in the body of the reply, such as the sum of an increment
+	// repeatUntil is the time from which on the servers may have forgotten the first attempt.
+	repeatUntil time.Time
+	mayDropID   bool // the write id is from the pool; see isRefusedForItsWriter
+	needsBody   bool // a write whose result is in the body of the reply, such as the sum of an increment
 	// longReply marks a long stream. Once its reply has begun, failover does not cancel it, but
 	// Config.AttemptTimeout still applies
 	longReply bool
@@ -113,7 +115,12 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	defer leave()
 	silence.Start()
 
-	response, connected, err := s.roundTrip(ctx, r, endpoint)
+	repeatUntil := r.repeatUntil
+	response, connected, err := s.roundTrip(ctx, r, endpoint, func() {
+		if time.Now().Before(repeatUntil) { // a repetition that arrives much later could be executed again
+			silence.Start()
+		}
+	})
 	if err != nil {
 		return nil, r.noReply(cause(ctx, err), endpoint, connected)
 	}
@@ -152,7 +159,24 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	return result, nil
 }
 
-func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) *http.Request {
+// largeBodyBytes is the size from which on the sending of a request's body counts as progress.
+// Smaller bodies are not observed, so that net/http sends them in one packet with the headers.
+const largeBodyBytes = 64 << 10
+
+// observedBody calls progress whenever a part of a request's body is about to be sent.
+type observedBody struct {
+	io.Reader
+	progress func()
+}
+
+func (b observedBody) Read(p []byte) (int, error) {
+	b.progress()
+	return b.Reader.Read(p)
+}
+
+// newRequest makes the HTTP request for r. If progress is not nil, it is called repeatedly while a
+// large body is being sent.
+func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL, progress func()) *http.Request {
 	h := http.Header{"User-Agent": {s.config.UserAgent}}
 	s.config.authorize(h, endpoint)
 	s.cluster.addTo(h)
@@ -186,7 +210,12 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 	if len(r.body) > 0 {
 		// With GetBody, http.Transport can resend the request in the one case where that is
 		// harmless: a reused connection died before any byte was written.
-		request.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(r.body)), nil }
+		request.GetBody = func() (io.ReadCloser, error) {
+			if progress != nil && len(r.body) >= largeBodyBytes {
+				return io.NopCloser(observedBody{bytes.NewReader(r.body), progress}), nil
+			}
+			return io.NopCloser(bytes.NewReader(r.body)), nil
+		}
 		request.Body, _ = request.GetBody()
 		request.ContentLength = int64(len(r.body))
 	} else {

@@ -40,7 +40,8 @@ type Config struct {
 	// fails early, with the server's last error, if less time is left than the server took to
 	// refuse the last attempt; a shard without a leader takes 8 s to refuse. Default 30 s.
 	Timeout time.Duration
-	// AttemptTimeout limits one attempt. In a streamed reply it limits the time between two lines.
+	// AttemptTimeout limits one attempt. While a large request is being sent, it limits the time
+	// without progress, and in a streamed reply the time between two lines.
 	// It should be longer than the server's own request timeout (10 s), because the server's
 	// timeout error says more about the cause and the outcome. Default 15 s.
 	AttemptTimeout time.Duration

@@ -73,7 +73,7 @@ func TestRequestsCarryWhoTheClientIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		request := kv.sender.newRequest(t.Context(), &request{method: http.MethodGet, path: "/"},
-			kv.routes.endpoints[0])
+			kv.routes.endpoints[0], nil)
 		if got := request.Header.Get(test.name); got != test.is {
 			t.Errorf("%s: the header %s is %q, want %q", name, test.name, got, test.is)
 		}

@@ -147,7 +147,7 @@ func (p *prober) start(endpoint *url.URL) *probe {
 func (s *sender) askReady(ctx context.Context, endpoint *url.URL) (status int, cluster string) {
 	ctx, cancel := context.WithTimeout(ctx, min(s.config.ConnectTimeout, s.config.AttemptTimeout))
 	defer cancel()
-	response, _, err := s.roundTrip(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint)
+	response, _, err := s.roundTrip(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint, nil)
 	if err != nil {
 		return 0, ""
 	}

@@ -40,6 +40,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 	ctx, release := c.lifetime.bind(ctx)
 	defer release()
 	past := &attempts{request: r, policy: c.config.Retry, start: time.Now()}
+	r.repeatUntil = past.start.Add(repeatFor)
 	var endpoints []*url.URL
 	untried, triedAll := 0, false // endpoints left in this round; whether any round has tried them all
 	var learnt *url.URL           // the learnt node that was in use when this round began

@@ -11,9 +11,9 @@ import (
 
 // roundTrip sends r on a connection to the endpoint, and retires the endpoint's other connections
 // if that connection turns out to be dead. After an error, connected says whether r may have been
-// sent. The caller must close the body of the response.
+// sent. The caller must close the body of the response. For progress, see newRequest.
 func (s *sender) roundTrip(
-	ctx context.Context, r *request, endpoint *url.URL,
+	ctx context.Context, r *request, endpoint *url.URL, progress func(),
 ) (response *http.Response, connected bool, err error) {
 	pool, sent := s.connections.borrow(endpoint.Host), time.Now()
 	end := func(failed bool) {
@@ -24,7 +24,7 @@ func (s *sender) roundTrip(
 			r.connected()
 		}
 	}})
-	response, err = pool.RoundTrip(s.newRequest(traced, r, endpoint))
+	response, err = pool.RoundTrip(s.newRequest(traced, r, endpoint, progress))
 	if err != nil {
 		end(connected)
 		return nil, connected, err

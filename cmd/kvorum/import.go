@@ -6,6 +6,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/internal/bulk/importer"
 	"github.com/kvorum/kvorum/internal/cli"
 )
@@ -40,7 +42,10 @@ func (c *importCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(state.RequireCluster)
+	kv, err := c.open(func(config *client.Config) {
+		state.RequireCluster(config)
+		config.Timeout += bulk.TransferTime
+	})
 	if err != nil {
 		return err
 	}

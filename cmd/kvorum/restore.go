@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/internal/bulk/restore"
 	"github.com/kvorum/kvorum/internal/cli"
@@ -34,7 +35,7 @@ func (c *restoreCmd) Run(p *program) error {
 	if c.Parallel < 1 || c.Parallel > 1000 {
 		return cli.Usagef("--parallel goes from 1 to 1000")
 	}
-	kv, err := c.open(nil)
+	kv, err := c.open(func(config *client.Config) { config.Timeout += bulk.TransferTime })
 	if err != nil {
 		return err
 	}

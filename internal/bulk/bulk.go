@@ -19,6 +19,10 @@ import (
 // times as large.
 const BatchBytes = 2 << 20
 
+// TransferTime is added to the timeout of a call, so that batches can pass a slow link. It is
+// enough for about four batches at 1 Mbit/s.
+const TransferTime = time.Minute
+
 // IsRefused reports whether the status of an operation means that it will never be stored.
 func IsRefused(status int) bool {
 	switch status {
