@@ -14,11 +14,13 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 	req.AttemptTimeout = r.cfg.ReadAttempt
 	err = r.shards.AtKey(ctx, req.Key, func(shard wire.Shard) (err error) {
 		local, has := r.dir.Local(shard)
-		readsHere := req.Operation.Reads() && has && local.Local.HasCaughtUp() && !r.shards.breakers.isOpen(shard)
+		readsHere := req.Operation.Reads() && has && local.Local.HasCaughtUp() && !r.shards.breakers.isOpen(shard) &&
+			!r.shards.unresponsive.has(local.Node)
 		if readsHere { // fast path for most reads, which avoids creating a context and a timer
 			if reply, err = local.Replica.Execute(ctx, req); err == nil || !canRetryRead(err) {
 				return err
 			}
+			r.shards.unresponsive.noteRead(local.Node, err, deadline.Add(-r.cfg.RequestTimeout))
 		}
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -21,6 +22,9 @@ const slowRead = 100 * time.Millisecond
 // unresponsiveNodes tracks the nodes that recently could not be reached or did not answer. Reads
 // still try these nodes, but last.
 type unresponsiveNodes struct {
+	// lastUntil is the latest time in until, or nil. It lets most reads avoid the lock.
+	lastUntil atomic.Pointer[time.Time]
+
 	mu struct {
 		sync.Mutex
 		until map[string]time.Time
@@ -61,10 +65,15 @@ func (u *unresponsiveNodes) noteRead(node string, err error, began time.Time) {
 func (u *unresponsiveNodes) add(node string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.mu.until[node] = time.Now().Add(unresponsiveFor)
+	until := time.Now().Add(unresponsiveFor)
+	u.mu.until[node] = until
+	u.lastUntil.Store(&until)
 }
 
 func (u *unresponsiveNodes) has(node string) bool {
+	if last := u.lastUntil.Load(); last == nil || time.Now().After(*last) {
+		return false
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	until, ok := u.mu.until[node]
