@@ -107,6 +107,8 @@ func troubleOf(leader wire.NodeStatus, f wire.Follower) string {
 	advice := "check its disk and its link to node " + leader.Node
 	isFarBehind := f.LagSeconds >= reportedLag.Seconds()
 	switch {
+	case isFarBehind && f.WriteRate > 0 && f.ReceiveRate == 0:
+		return "has acknowledged nothing for at least 10 s: " + advice
 	case isFarBehind && f.WriteRate > f.ReceiveRate:
 		return fmt.Sprintf("cannot catch up, because it receives %.0fKiB/s while clients write %.0fKiB/s: "+
 			"write less, or %s", f.ReceiveRate/(1<<10), f.WriteRate/(1<<10), advice)

@@ -18,7 +18,8 @@ func Survival(status wire.ClusterStatus) string {
 		if up < len(shard.Replicas) {
 			more = "more "
 		}
-		current := len(votersOf(shard, func(voter wire.ReplicaStatus) bool { return keepsUp(shard, voter) }))
+		current := countConnected(status,
+			votersOf(shard, func(voter wire.ReplicaStatus) bool { return keepsUp(shard, voter) }))
 		spare = min(spare, up-majority(shard), max(current-majority(shard), 0))
 	}
 	if spare < 0 || len(status.Shards) == 0 {
@@ -41,6 +42,22 @@ func Survival(status wire.ClusterStatus) string {
 		vital[i] = zoneName(zone)
 	}
 	return "survives the loss of " + nodes + ", but not that of " + strings.Join(vital, " or ")
+}
+
+// countConnected returns the size of a subset of the voters in which all reach each other directly.
+func countConnected(status wire.ClusterStatus, voters []wire.ReplicaStatus) int {
+	relays := func(from, to string) bool {
+		return slices.ContainsFunc(status.Symptoms, func(of wire.Symptoms) bool {
+			return of.Server == from && slices.Contains(of.RelayedNodes, to)
+		})
+	}
+	var connected []string
+	for _, voter := range voters {
+		if !slices.ContainsFunc(connected, func(n string) bool { return relays(n, voter.ID) || relays(voter.ID, n) }) {
+			connected = append(connected, voter.ID)
+		}
+	}
+	return len(connected)
 }
 
 // ServesAllKeys reports whether the status shows that every key can be read and written. It errs on

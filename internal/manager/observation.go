@@ -163,22 +163,36 @@ func (o *observation) mayStop(node string, shards []wire.Shard) error {
 		if !slices.Contains(s.Voters, node) {
 			continue
 		}
-		leader, ready, behind := o.leaders[s.Number], 0, ""
+		leader, remedy := o.leaders[s.Number], ""
+		var ready []string
 		for _, other := range s.Voters {
-			switch {
+			unreached := slices.IndexFunc(ready, func(n string) bool { return o.isLinkBroken(n, other) })
+			switch id := memberOn(leader, other); {
 			case other == node:
-			case o.isUpToDate(leader, memberOn(leader, other)):
-				ready++
+			case unreached >= 0:
+				remedy = fmt.Sprintf("repair the link between the nodes %s and %s", ready[unreached], other)
+			case o.isLinkBroken(leader.Node, other):
+				remedy = fmt.Sprintf("repair the link between the nodes %s and %s", leader.Node, other)
+			case o.isUpToDate(leader, id):
+				ready = append(ready, other)
 			default:
-				behind = other
+				remedy = fmt.Sprintf("wait until node %s %s", other, o.awaitedState(leader, id))
 			}
 		}
-		if 2*ready <= len(s.Voters) {
-			return fmt.Errorf("without node %s there is no majority of shard %d: first wait until node %s %s",
-				node, s.Number, behind, o.awaitedState(leader, memberOn(leader, behind)))
+		if 2*len(ready) <= len(s.Voters) {
+			return fmt.Errorf("without node %s there is no majority of shard %d: first %s", node, s.Number, remedy)
 		}
 	}
 	return nil
+}
+
+// isLinkBroken reports whether one of two nodes reaches the other only through a third node. Raft's
+// messages do not take that way.
+func (o *observation) isLinkBroken(a, b string) bool {
+	relays := func(from, to string) bool {
+		return o.reports[from] != nil && slices.Contains(o.reports[from].Symptoms.RelayedNodes, to)
+	}
+	return relays(a, b) || relays(b, a)
 }
 
 // awaitedState completes the sentence "wait until node n1" for a member that is not up to date.

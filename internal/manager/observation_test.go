@@ -2,6 +2,7 @@ package manager
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,6 +102,25 @@ func TestReplicaThatLagsCannotReplaceOneThatStops(t *testing.T) {
 		if got := o.isUpToDate(leader, "n2"); got != test.want {
 			t.Errorf("one that %s: %t, want %t", name, got, test.want)
 		}
+	}
+}
+
+func TestNodeMayNotStopIfTheOthersCannotReachEachOther(t *testing.T) {
+	leader := wire.NodeStatus{Node: "n2", ReplicaID: "n2", Followers: []wire.Follower{{ID: "n1"}, {ID: "n3"}}}
+	voters := []string{"n1", "n2", "n3"}
+	leader.Configuration.Voters = voters
+	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[wire.Shard]wire.NodeStatus{0: leader}}
+	o.cluster.Shards = []placement.Shard{{Voters: voters}}
+	for _, name := range voters {
+		o.reports[name] = &wire.NodeReport{Replicas: []wire.NodeStatus{{ReplicaID: name, Ready: true, Leader: "n2"}}}
+		o.cluster.Nodes = append(o.cluster.Nodes, placement.Node{Name: name})
+	}
+	o.reports["n3"].Symptoms.RelayedNodes = []string{"n1"}
+	if err := o.mayStop("n1", nil); err != nil {
+		t.Errorf("n1 may not stop: %v", err)
+	}
+	if err := o.mayStop("n2", nil); err == nil || !strings.Contains(err.Error(), "repair the link") {
+		t.Errorf("stopping n2: %v", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
@@ -51,6 +52,11 @@ func TestRequestsGoAroundABrokenLink(t *testing.T) {
 				}
 			}
 			third.Await("reported the link", func() bool { return c.finding("link/n3/n1") != "" })
+			status, err := c.client.ClusterStatus(t.Context())
+			c.must(err)
+			if text := diagnosis.Survival(status); strings.Contains(text, "survives") {
+				t.Errorf("with a broken link, the status says %q", text)
+			}
 			c.Links.Break("", "")
 			first.Await("seen the repair", func() bool { return c.finding("link/n3/n1") == "" })
 		})
