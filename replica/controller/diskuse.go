@@ -89,6 +89,9 @@ func (u *diskUse) bound() {
 	// restart.
 	isEarly := logged >= due/2 && u.life.caughtUp.Load() && !u.fsm.isBusy()
 	isDue := logged >= due || isEarly || u.snapshotIsOversized()
+	if instance := u.guard.Instance(); instance != nil && !u.busy.Load() && instance.HaveCopiesEnded() {
+		isDue = true
+	}
 	// Free no space before the replica has caught up, because until then it does not know the size
 	// of the data.
 	hasFreed := u.fsm.snapshots.freed.Load() && u.life.caughtUp.Load()

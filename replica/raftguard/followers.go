@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -220,17 +221,18 @@ type retainingLog struct {
 	cfg       *Config
 	raft      *lateRaft
 	followers *followers
+	hasKept   *atomic.Bool // the last DeleteRange has left entries in the log
 }
 
 // DeleteRange implements raft.LogStore. A leader deletes only the oldest entries of its log. Those
 // that it keeps here are deleted after a later snapshot.
 func (l retainingLog) DeleteRange(low, high uint64) error {
-	if needed := l.firstEntryForCopies(low); needed == low {
+	needed := l.firstEntryForCopies(low)
+	l.hasKept.Store(needed <= high)
+	if needed == low {
 		return nil
-	} else if needed <= high {
-		high = needed - 1
 	}
-	return l.LogStore.DeleteRange(low, high)
+	return l.LogStore.DeleteRange(low, min(high, needed-1))
 }
 
 func (l retainingLog) firstEntryForCopies(first uint64) uint64 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"strconv"
@@ -49,7 +50,7 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 		config.NoSnapshotRestoreOnStart = true
 	}
 	progress := &followers{size: s.Log.Size}
-	retaining := retainingLog{cfg.Log, cfg, started, progress}
+	retaining := retainingLog{cfg.Log, cfg, started, progress, new(atomic.Bool)}
 	early := newEarlyLog(retaining, started, &h.Traffic.idleEnded)
 	checked := &memberCheckedLog{LogStore: early, raft: started}
 	log := newGuardedLog(h.ctx, cfg, checked, started)
@@ -215,6 +216,13 @@ func (in *Instance) HasAnswered(id string, term uint64, within time.Duration) bo
 func (in *Instance) FirstEntryForCopies() uint64 {
 	first, _ := in.retaining.FirstIndex() // after an error, first is 0 and excludes no member
 	return in.retaining.firstEntryForCopies(first)
+}
+
+// HaveCopiesEnded reports whether the log has kept entries for copies that no longer need them. It
+// returns true only once. The caller should then take a snapshot, which deletes these entries.
+func (in *Instance) HaveCopiesEnded() bool {
+	hasKept := in.retaining.hasKept
+	return hasKept.Load() && in.FirstEntryForCopies() == math.MaxUint64 && hasKept.Swap(false)
 }
 
 // LastEntry returns the term and the index that raft compares when it is asked for a vote.

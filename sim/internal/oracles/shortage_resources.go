@@ -121,9 +121,10 @@ func (r *resourceChecker) checkDisks() {
 }
 
 func (r *resourceChecker) snapshotBytes(n *cluster.Node) (sum int64) {
-	for path, content := range n.Disk.Durable() {
-		if strings.Contains(path, "/snapshots/") {
-			sum += int64(len(content))
+	for _, file := range n.Disk.Files("/") {
+		// A file that was removed frees its space even if its directory is never synced.
+		if _, errno := n.Disk.Stat(file.Name); errno == 0 && strings.Contains(file.Name, "/snapshots/") {
+			sum += file.Size
 		}
 	}
 	return sum
