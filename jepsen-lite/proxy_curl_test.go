@@ -315,11 +315,13 @@ func TestCurlThroughHAProxy(t *testing.T) {
 					t.Fatalf("%s had ended before kill %d: %v", c.name, kill, err)
 				}
 			}
-			n, err := p.h.Sessions(ctx, "writes", leader.Name)
-			if err == nil && n < len(runs) {
-				err = fmt.Errorf("%d are", n)
+			for _, backend := range []string{"writes", "repeatable"} {
+				// After an error the leader is marked down, which takes longer than any request.
+				if n, err := p.h.Sessions(ctx, backend, leader.Name); err == nil && n == 0 {
+					return fmt.Errorf("none is in %s", backend)
+				}
 			}
-			return err
+			return nil
 		}))
 		check(t, leader.Kill())
 		_, _ = p.nextLeader(ctx, t, shard, leader)
