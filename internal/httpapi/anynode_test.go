@@ -260,7 +260,7 @@ func TestForwardedWriteWaitsForTransaction(t *testing.T) {
 		c := memoryCluster(t, 3, 3)
 		key := []byte("forwarded-locked-b")
 		locked := store.Transaction{
-			ID:   store.TransactionID{24},
+			ID:   store.TransactionID{0, 24},
 			Then: []store.Command{{Kind: store.CommandGet, Key: key}},
 			Keys: [][]byte{key},
 		}

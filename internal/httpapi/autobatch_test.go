@@ -50,7 +50,7 @@ func TestAutoBatchWaitsForNoLockAndNoOtherShard(t *testing.T) {
 		}
 		// The shard that decides this transaction is down, so the lock stays.
 		lock := store.Command{Kind: store.CommandPrepare, Key: []byte("a"), Transaction: &store.Transaction{
-			ID: store.TransactionID{1}, Then: []store.Command{{Kind: store.CommandPut, Key: []byte("locked:b")}},
+			ID: store.TransactionID{0, 1}, Then: []store.Command{{Kind: store.CommandPut, Key: []byte("locked:b")}},
 		}}
 		if _, err := leader.Controller().Propose(t.Context(), lock); err != nil {
 			t.Fatal(err)

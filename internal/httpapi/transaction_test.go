@@ -149,7 +149,7 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 		a, b := fmt.Sprintf("dead%d-a", decision), fmt.Sprintf("dead%d-b", decision)
 		c.put(t, c.front(), a, "old")
 		c.put(t, c.front(), b, "old")
-		txn := store.Transaction{ID: store.TransactionID{1, byte(decision)}}
+		txn := store.Transaction{ID: store.TransactionID{0, 1, byte(decision)}}
 		step := func(kind store.CommandKind, at string, txn store.Transaction) {
 			leader := c.leader(t, wire.Shard(at[len(at)-1])%3)
 			_, err := leader.Replicas().All()[0].Propose(t.Context(), store.Command{

@@ -46,7 +46,7 @@ func testUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 	var locking sync.WaitGroup
 	for i := range blocked {
 		locking.Go(func() {
-			lock(store.TransactionID{1, byte(i), byte(i >> 8)}, "primary-a", fmt.Sprintf("blocked%d-c", i))
+			lock(store.TransactionID{0, 1, byte(i), byte(i >> 8)}, "primary-a", fmt.Sprintf("blocked%d-c", i))
 		})
 	}
 	locking.Wait()
@@ -62,7 +62,7 @@ func testUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 		free = append(free, fmt.Sprintf("free%d-c", i))
 	}
 	before := primary.View().Index()
-	lock(store.TransactionID{2}, "primary-b", free...)
+	lock(store.TransactionID{0, 2}, "primary-b", free...)
 	eventually(t, "the other transaction has ended", func() error {
 		if left := len(holder.Controller().View().Locks()); left != blocked {
 			return fmt.Errorf("%d keys are locked, want %d", left, blocked)
@@ -84,7 +84,7 @@ func TestLockOfFailedLeaderIsEnded(t *testing.T) {
 			time.Sleep(delay) // virtual time; nodes look for locks at intervals
 			leader, survivor, key := c.leader(t, 0), c.follower(t, 0), []byte("k")
 			txn := store.Transaction{
-				ID:   store.TransactionID{1},
+				ID:   store.TransactionID{0, 1},
 				Keys: [][]byte{key},
 				Then: []store.Command{{Kind: store.CommandDelete, Key: key}},
 			}

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -149,9 +150,12 @@ func TestUnfinishedSnapshotIsGivenUp(t *testing.T) {
 			LastLogTerm:        5,
 			Configuration:      raft.EncodeConfiguration(r.GetConfiguration().Configuration()),
 			ConfigurationIndex: 1,
-			Size:               1 << 30, // the sender's own timeout grows with it
+			Size:               1 << 30,
 		}
-		go s.fakePeer(1).InstallSnapshot("n0", "n0", request, new(raft.InstallSnapshotResponse), strings.NewReader(""))
+		rest, neverWritten := io.Pipe() // so that the sender neither finishes nor closes the connection
+		defer neverWritten.Close()
+		content := io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)), rest)
+		go s.fakePeer(1).InstallSnapshot("n0", "n0", request, new(raft.InstallSnapshotResponse), content)
 		eventually(t, "the snapshot to begin", func() bool { return r.CurrentTerm() == 5 })
 		nextLeader := s.fakePeer(2)
 		eventually(t, "the replica to answer the next leader", func() bool {
