@@ -324,6 +324,9 @@ type Follower struct {
 	// lacks. LagSeconds is the time that these bytes need at the follower's recent rate.
 	LagBytes   uint64  `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"`
+	// CatchingUp is true if the follower lacks entries, and has not had all committed entries in
+	// the last 2 s of this term. Unlike LagSeconds, it is no estimate.
+	CatchingUp bool `json:"catching_up,omitempty"`
 	// ReceiveRate and WriteRate are the bytes per second that the follower has recently received,
 	// and that the shard has added to its log. They are set once the follower has been behind for
 	// 10 s.

@@ -2002,6 +2002,7 @@ components:
               id: {type: string, description: 'The replica_id of the member'}
               lag_bytes: {type: integer, description: 'About how much of the committed log and of a snapshot in transit the member lacks'}
               lag_seconds: {type: number, description: 'The time that lag_bytes need at the recent rate'}
+              catching_up: {type: boolean, description: 'The member lacks entries, and has not had all committed entries in the last 2 s'}
               receive_rate: {type: number, description: 'Bytes per second that the member has received. Set once it has been behind for 10 s'}
               write_rate: {type: number, description: 'Bytes per second that the shard has added to its log in the same time'}
               snapshot_bytes: {type: integer, description: 'The size of a snapshot in transit, until the member has loaded it'}

@@ -11,9 +11,6 @@ import (
 )
 
 const (
-	// mostLag is how far a follower may be behind and still count as up to date. If the shard
-	// needed the follower for its majority, writes would wait that long.
-	mostLag = 2 * time.Second
 	// reportedLag is the lag from which on a follower is a finding, as in the alert FollowerLags.
 	reportedLag = 10 * time.Second
 	// reportedCopies is the number of snapshots for one follower from which on they are a finding,
@@ -24,8 +21,13 @@ const (
 	reportedCommitWait = 5 * time.Second
 )
 
-// Lags reports whether a follower is too far behind to stand in for another voter.
-func Lags(f wire.Follower) bool { return f.LagSeconds > mostLag.Seconds() }
+// mostLag is how far a follower may be behind and still count as up to date. If the shard needed
+// the follower for its majority, writes would wait that long.
+const mostLag = 2 * time.Second
+
+// Lags reports whether a follower is too far behind to stand in for another voter. LagSeconds alone
+// is too low after an election, and while a snapshot is in the buffers of a slow link.
+func Lags(f wire.Follower) bool { return f.CatchingUp || f.LagSeconds > mostLag.Seconds() }
 
 // DescribeLag completes a sentence whose subject is the follower.
 func DescribeLag(f wire.Follower) string {

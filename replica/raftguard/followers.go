@@ -19,9 +19,8 @@ import (
 // measurement covers at most twice this time.
 const rateWindow = 10 * time.Second
 
-// assumedRate is the rate, in bytes per second, of a follower that has not yet acknowledged any
-// entry of its leader.
-const assumedRate = 1 << 20
+// currentFor is how long a follower counts as current after it had all committed entries.
+const currentFor = 2 * time.Second
 
 // followers tracks how far each follower of a leader is behind, because raft does not report that.
 // It is safe for concurrent use.
@@ -40,6 +39,7 @@ type followerState struct {
 	index      uint64
 	isMatched  bool // the follower has accepted a message or a snapshot
 	answeredAt time.Time
+	currentAt  time.Time // the follower has the entries that were committed at this time
 
 	snapshot  *raft.InstallSnapshotRequest // the snapshot in transit, or nil
 	sentBytes int64                        // of that snapshot
@@ -101,7 +101,7 @@ func (fs *followers) noteReply(
 		}
 		if f.index >= request.LeaderCommitIndex { // the follower has what was committed at the time sent
 			f.older, f.copies = fs.read(f, sent), 0
-			f.newer = f.older
+			f.newer, f.currentAt = f.older, sent
 		}
 	})
 }
@@ -190,14 +190,12 @@ func (fs *followers) describe(id raft.ServerID, f *followerState, commitIndex ui
 	if d.LagBytes == 0 {
 		return d
 	}
+	d.CatchingUp = time.Since(f.currentAt) > currentFor
 	now := fs.read(f, time.Now())
 	elapsed, delivered := now.at.Sub(f.older.at), now.delivered-f.older.delivered
 	// A follower acknowledges only whole messages, so it may have received one more than delivered
 	// says. A follower that lacks less than a message therefore lags by at most elapsed.
 	d.LagSeconds = elapsed.Seconds() * float64(d.LagBytes) / float64(max(delivered, min(d.LagBytes, messageBytes)))
-	if f.delivered == 0 { // after an election, elapsed is too short to say anything
-		d.LagSeconds = max(d.LagSeconds, float64(d.LagBytes)/assumedRate)
-	}
 	if elapsed >= rateWindow {
 		d.ReceiveRate = float64(delivered) / elapsed.Seconds()
 		d.WriteRate = float64(now.written-f.older.written) / elapsed.Seconds()
