@@ -167,7 +167,9 @@ func FuzzControlFrame(f *testing.F) {
 	f.Add(controlFrame{kind: controlProbe, index: probeBytes}.append(nil)[:controlFrameBytes])
 	f.Add(append([]byte{byte(controlProbe)}, bytes.Repeat([]byte{0xff}, controlFrameBytes-1)...))
 	f.Add([]byte{})
-	f.Add(make([]byte, controlFrameBytes))
+	for kind := range 256 { // so that go test notices a kind that is missing below
+		f.Add(controlFrame{kind: controlKind(kind)}.append(nil))
+	}
 	f.Add(bytes.Repeat([]byte{0xff}, controlFrameBytes+1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		frame, err := decodeControlFrame(b)
@@ -175,7 +177,8 @@ func FuzzControlFrame(f *testing.F) {
 			return
 		}
 		switch frame.kind &^ controlReply {
-		case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe, controlTick:
+		case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe, controlTick,
+			controlSuspicion, controlCommit:
 		default:
 			t.Fatalf("kind %d accepted", frame.kind)
 		}
