@@ -62,10 +62,10 @@ func TestAbandonedLocksAreReleasedInTime(t *testing.T) {
 	} {
 		run(t, name, func(t *testing.T, c *cluster) {
 			c.learnDeadlines()
+			c.once(store.CommandCommit, 0, before, lose)
 			c.startRepairs(t)
 			synctest.Wait()
 			time.Sleep(repairInterval - time.Millisecond) // so that the next search sees the lock
-			c.once(store.CommandCommit, 0, before, lose)
 			began := time.Now()
 			_, _ = c.coordinator.Transact(t.Context(), new(putOfSize(test.size))) // leaves k1 locked
 			if test.hasElection {
