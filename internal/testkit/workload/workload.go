@@ -74,6 +74,8 @@ type Config struct {
 	// An operation that ends without a result then counts as a failure of the cluster, and is also
 	// reported to Unexpected.
 	FullTimeout bool
+	// AlwaysRetries leaves out the client that never retries, which fails whenever its node stops.
+	AlwaysRetries bool
 	// Shared makes all clients that are not bound use one client.Client, which auto-batches their
 	// calls.
 	Shared bool
@@ -248,7 +250,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 // writeClient returns the client for the next write or batch. Every third write gets the client
 // that sends no write ids, because a write id would hide a router or proxy that repeats a write.
 func (w *worker) writeClient() *client.Client {
-	if w.written%3 == 0 && w.plainClient != nil {
+	if w.written%3 == 0 && w.plainClient != nil && !w.AlwaysRetries {
 		return w.plainClient
 	}
 	return w.client

@@ -128,6 +128,7 @@ func (l *load) episode(ctx context.Context, number int) error {
 		OperationTimeout: operationTimeout,
 		PrefixBytes:      prefixBytes,
 		FullTimeout:      true,
+		AlwaysRetries:    l.run.restarts,
 		Unexpected:       l.unexpected,
 	}
 	if l.run.upgrades && number%2 == 1 { // calls that begin together are auto-batched
