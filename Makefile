@@ -44,7 +44,7 @@ check: ## before a commit: gofmt, vet, golangci-lint, go test ./...
 	.ci/run format vet lint
 	$(GO) test ./...
 
-nightly: ## the long forms of all tests (hours; root)
+nightly: ## the long forms of all tests (about 100 minutes; root)
 	.ci/nightly
 
 sim: ## one simulated run; SEED=42
